@@ -72,6 +72,38 @@ func ExampleGroupConsumer_HandleBatches() {
 	// Output: inserting 3 rows
 }
 
+// A handler's message is committed only when the messages that it has sent are stored.
+func ExampleGroupConsumer_Handle_sending() {
+	ctx := begin("copies", 1)
+	client, err := pulsemq.Connect(ctx, brokers)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	if _, err := client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: "originals"}); err != nil {
+		log.Fatal(err)
+	}
+	fill(ctx, client, "originals", "page 1")
+	group, err := client.NewGroupConsumer("copiers", pulsemq.GroupTopics("originals"),
+		pulsemq.GroupConsumerOptions(pulsemq.ConsumerStopAtEnd()))
+	if err != nil {
+		log.Fatal(err)
+	}
+	producer, err := client.NewProducer()
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	err = group.Handle(ctx, func(ctx context.Context, record *pulsemq.Record) error {
+		return producer.SendAsync(ctx, &pulsemq.Message{Topic: "copies", Value: record.Value}, nil)
+	})
+	if err := errors.Join(err, group.Close(ctx)); err != nil {
+		log.Fatal(err)
+	}
+	printFirst(ctx, client, "copies")
+	// Output: page 1
+}
+
 // A Records loop acks each message after its work, and the acks are committed in the background. After a crash,
 // about a second of messages is repeated.
 func ExampleGroupConsumer_Records() {

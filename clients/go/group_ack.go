@@ -143,7 +143,11 @@ func (g *GroupConsumer) firstBusy() (oldest *groupPart) {
 // failUnacked gives all open messages back, and returns the error for the first one of p. The caller must hold the lock.
 func (g *GroupConsumer) failUnacked(p *groupPart, when string) error {
 	defer g.giveAllBack()
-	return errUnacked(p.key, p.open.first(), when, adviceGroup)
+	advice := adviceGroup
+	if !g.config.isManual() {
+		advice += adviceManual
+	}
+	return errUnacked(p.key, p.open.first(), when, advice)
 }
 
 // failOverdue returns an error if a message has been open for the poll interval. The caller must hold the lock.
@@ -182,7 +186,8 @@ func (g *GroupConsumer) stamp(now time.Time) time.Duration {
 
 // These are the fixes that an ErrUnfinished suggests.
 const (
-	adviceGroup       = "Add group.Ack(record) or group.AckBatch(records) after your work, or use group.Handle"
+	adviceGroup       = "Add group.Ack(record) or group.AckBatch(records) after you process or skip it, or use group.Handle"
+	adviceManual      = ". To ack later, as with goroutines, set GroupAutoCommit(0)"
 	adviceTransaction = "Add tx.AckRecord(group, record) for each message"
 	adviceWorker      = "Add job.Ack() after your work, or use worker.Handle"
 )

@@ -206,3 +206,15 @@ func TestDrainWaitsForAcksFromOtherGoroutines(t *testing.T) {
 		b.wantCommitted(1)
 	})
 }
+
+func TestADrainThatTimesOutNamesTheFirstOpenMessage(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		store(b.broker, "t", 0, 1, CompressionNone, "a", "b")
+		g := b.group()
+		g.Ack(&b.poll(g, 0)[0])
+		if err := g.Drain(within(b)); err == nil || !strings.Contains(err.Error(), "t/0 offset 1") {
+			b.Errorf("got %v, want an error that names offset 1", err)
+		}
+		b.wantCommitted(1)
+	})
+}

@@ -76,8 +76,8 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	var unfinished error
 	if !inLoop && !g.finished(patience, drain, inHandler) {
 		defer close(g.gaveUp) // after the final commit, in case the program exits when Handle returns
-		unfinished = fmt.Errorf("pulsemq: group %q: a message is still being processed and will be redelivered: %w",
-			g.group, patience.Err())
+		unfinished = fmt.Errorf("pulsemq: group %q: %s is still being processed and will be redelivered: %w",
+			g.group, g.nameFirstOpen(), patience.Err())
 	}
 	g.mu.Lock()
 	for _, turn := range g.atHand.turns {
@@ -91,6 +91,16 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	g.overErr = errors.Join(unfinished, g.part(ctx, patience, commitRetries, inCallback), g.reader.Close())
 	g.client.leave(g)
 	return g.overErr
+}
+
+// nameFirstOpen names the oldest open message, for an error.
+func (g *GroupConsumer) nameFirstOpen() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p := g.firstBusy(); p != nil {
+		return fmt.Sprintf("%s/%d offset %d", p.key.topic, p.key.number, p.open.first())
+	}
+	return "a message"
 }
 
 // part releases all partitions and leaves the group.

@@ -70,7 +70,7 @@ type handlerLoop struct {
 	// taking has an element while a goroutine polls, and until it has reserved its partition.
 	taking chan struct{}
 
-	running sync.WaitGroup // its goroutines, and the calls that wait for their sends
+	onSendsEnded func(*callSends) // sendsEnded, bound once
 
 	failure error // the first one; the group's lock guards it
 }
@@ -85,11 +85,9 @@ func (g *GroupConsumer) handle(ctx context.Context, batches bool, handler func(c
 	l := &handlerLoop{group: g, batches: batches, handler: handler, taking: make(chan struct{}, 1)}
 	l.ctx, l.stop = context.WithCancel(ctx)
 	defer l.stop()
-	for range g.config.concurrency {
-		l.running.Go(l.run)
-	}
+	l.onSendsEnded = l.sendsEnded
 	select {
-	case <-done(&l.running):
+	case <-l.start():
 	case <-g.gaveUp:
 	}
 	g.mu.Lock()
@@ -98,6 +96,23 @@ func (g *GroupConsumer) handle(ctx context.Context, batches bool, handler func(c
 		return l.failure
 	}
 	return ctx.Err()
+}
+
+// start starts the loop's goroutines. The returned channel is closed when they have ended, and so have their sends.
+func (l *handlerLoop) start() <-chan struct{} {
+	g, over := l.group, make(chan struct{})
+	var running sync.WaitGroup
+	for range g.config.concurrency {
+		running.Go(l.run)
+	}
+	go func() {
+		defer close(over)
+		running.Wait()
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.atHand.moved.waitWhile(context.Background(), &g.mu, func() bool { return g.atHand.waiting > 0 })
+	}()
+	return over
 }
 
 // beginHandling records that a handler loop starts. It fails if one is running, or if an earlier read has open records.
@@ -184,42 +199,51 @@ func (l *handlerLoop) fail(err error) {
 // process calls the handler with a turn's records, until they are done or the turn must end early.
 func (l *handlerLoop) process(turn *handlerTurn) {
 	g, records := l.group, turn.taken.records
-	began, size := time.Now(), 1
+	size := 1
 	if l.batches {
 		size = len(records)
 	}
 	// Each call has its own context, so that a late send doesn't count for the next call.
 	calls := make([]handlerCall, len(records)/size)
+	var sends []callSends // one allocation for the remaining calls, once the handler is known to send
 	handled := 0
 	defer func() {
 		g.reader.putBack(&turn.taken, handled)
-		g.endTurn(turn, l.batches, handled, time.Since(began))
+		g.endTurn(turn, l.batches, handled, time.Since(turn.began))
 	}()
 	for i := range calls {
-		overdue := handled > 0 && time.Since(began) >= turnTimeMax
-		if overdue || l.ctx.Err() != nil || !g.beginCall(turn, handled, size) {
+		if l.ctx.Err() != nil || !g.beginCall(turn, handled, size) {
 			return
 		}
 		calls[i].Context, handled = turn.ctx, handled+size
-		if !l.call(turn, &calls[i], records[handled-size:handled:handled]) {
+		if len(sends) > 0 {
+			calls[i].sends.Store(&sends[0])
+			sends = sends[1:]
+		}
+		ok, sent := l.call(turn, &calls[i], records[handled-size:handled:handled])
+		if !ok {
 			return
+		}
+		if sent && sends == nil {
+			sends = make([]callSends, len(calls)-i-1)
 		}
 	}
 }
 
 var errHandlerExited = errors.New("the handler ended its goroutine")
 
-// call runs the handler once, and reports whether it returned nil.
-func (l *handlerLoop) call(turn *handlerTurn, call *handlerCall, records []Record) bool {
+// call runs the handler once, and reports whether it returned nil and whether it may have sent messages.
+func (l *handlerLoop) call(turn *handlerTurn, call *handlerCall, records []Record) (ok, sent bool) {
 	err := errHandlerExited
 	defer func() {
-		switch sends := call.end(); {
+		sends := call.end()
+		switch sent = sends != nil; {
 		case err != nil:
 			if turn.ctx.Err() == nil {
 				l.failCall(turn.current, err)
 				l.group.giveCallBack(turn.current)
 			}
-			sends.whenEnded(sendFailure.leaveToProducer)
+			sends.whenEnded((*callSends).leaveToProducer)
 		case sends.succeeded():
 			l.group.endCall(turn)
 		default:
@@ -227,7 +251,7 @@ func (l *handlerLoop) call(turn *handlerTurn, call *handlerCall, records []Recor
 		}
 	}()
 	err = l.handler(call, records)
-	return err == nil
+	return err == nil, false
 }
 
 // failCall ends the loop with the error of a call.
@@ -240,23 +264,27 @@ func (l *handlerLoop) failCall(c callRecords, err error) {
 func (l *handlerLoop) awaitSends(turn *handlerTurn, sends *callSends) {
 	g := l.group
 	g.mu.Lock()
-	c, void := turn.current, turn.void
-	c.part.waiting++
+	if sends.records = turn.current; turn.void {
+		sends.records.next = sends.records.base
+	}
+	turn.part.waiting++
 	g.atHand.waiting++
 	g.mu.Unlock()
-	l.running.Add(1)
-	sends.whenEnded(func(failure sendFailure) {
-		defer l.running.Done()
-		if failure.err != nil {
-			l.failCall(c, failure.asError())
-		}
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		if failure.err == nil && !void {
-			g.finishCall(c)
-		}
-		c.part.waiting--
-		g.atHand.waiting--
-		g.atHand.moved.fire()
-	})
+	sends.whenEnded(l.onSendsEnded)
+}
+
+// sendsEnded finishes the records of a call that has waited for its sends, or ends the loop if one has failed.
+func (l *handlerLoop) sendsEnded(sends *callSends) {
+	g, c, err := l.group, sends.records, sends.err()
+	if err != nil {
+		l.failCall(c, err)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err == nil {
+		g.finishCall(c)
+	}
+	c.part.waiting--
+	g.atHand.waiting--
+	g.atHand.moved.fire()
 }

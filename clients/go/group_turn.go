@@ -17,6 +17,7 @@ type handlerTurn struct {
 	ctx    context.Context // of the handler
 	cancel context.CancelCauseFunc
 
+	began   time.Time
 	since   time.Time // when the current call began
 	current callRecords
 	// void is set by a cancellation. The current call's success then doesn't count.
@@ -32,7 +33,8 @@ type callRecords struct {
 }
 
 func (g *GroupConsumer) beginTurn(ctx context.Context, t taken) *handlerTurn {
-	turn := &handlerTurn{taken: t, since: time.Now()}
+	now := time.Now()
+	turn := &handlerTurn{taken: t, began: now, since: now}
 	turn.ctx, turn.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -94,7 +96,7 @@ func (g *GroupConsumer) detachHungTurns() {
 }
 
 // beginCall marks n of a turn's records as delivered, starting at index from. It returns false if they may no longer be
-// delivered.
+// delivered, or if the turn has used up its time.
 func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -102,7 +104,7 @@ func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
 	switch {
 	case p == nil, turn.void, p.leaving, p.acks.rewind && p.acks.open == nil, g.closed, g.fatal != nil, g.seeks > 0, now.After(g.expires):
 		return false
-	case !g.reader.handOutRange(t, from+n):
+	case from > 0 && now.Sub(turn.began) >= turnTimeMax, !g.reader.handOutRange(t, from+n):
 		return false
 	}
 	p.deliver(t, from, from+n, 0)

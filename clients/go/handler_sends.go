@@ -3,14 +3,13 @@ package pulsemq
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 )
 
 // handlerCall is the context of one handler call. It lets the call find the sends that were started with it.
 type handlerCall struct {
 	context.Context
-	sends atomic.Pointer[callSends] // nil until the first send; handlerReturned after the call
+	sends atomic.Pointer[callSends] // may be nil until the first send; handlerReturned after the call
 }
 
 type handlerCallKey struct{}
@@ -23,39 +22,29 @@ func (c *handlerCall) Value(key any) any {
 }
 
 // handlerReturned marks a call that takes no more sends.
-var handlerReturned = &callSends{returned: true}
+var handlerReturned = new(callSends)
 
-// end records that the handler has returned. The result is nil if it has sent nothing.
+// end records that the handler has returned. If the result is nil, it has sent nothing.
 func (c *handlerCall) end() *callSends { return c.sends.Swap(handlerReturned) }
 
 // callSends counts the sends of a handler call. Each takes room in its producer's buffer, which bounds the number of calls
 // that wait for their sends.
 type callSends struct {
-	mu       sync.Mutex
-	pending  int
-	returned bool
-	failure  sendFailure
-	then     func(sendFailure) // set when the handler returns
+	state   atomic.Int64                // the number of pending sends, plus sendsClosed
+	failure atomic.Pointer[sendFailure] // nil unless a send has failed, and nobody has received its error
+	then    func(*callSends)            // set when the handler returns
+	records callRecords                 // of a group's call; a field, so that then needs no closure for each call
 }
 
-// sendFailure describes the failed sends whose error nobody has received. Its zero value means that there are none.
+// sendsClosed is set in a call's state when it takes no more sends.
+const sendsClosed = 1 << 62
+
+// sendFailure describes a call's first failed send, and counts all of them.
 type sendFailure struct {
-	producer *Producer // of the first one
+	producer *Producer
 	topic    string
-	messages int
 	err      error
-}
-
-// asError returns the handler's error for the failure.
-func (f sendFailure) asError() error {
-	return fmt.Errorf("a message that the handler sent to topic %q was not stored: %w", f.topic, f.err)
-}
-
-// leaveToProducer has the next Flush or Close report a failure that can't become the result of its call.
-func (f sendFailure) leaveToProducer() {
-	if f.err != nil {
-		f.producer.failedUnobserved(f.topic, f.messages, f.err)
-	}
+	messages atomic.Int64
 }
 
 // beginSend adds a send to the running handler call of ctx. It returns nil if there is none.
@@ -67,62 +56,60 @@ func beginSend(ctx context.Context) *callSends {
 	if c.sends.Load() == nil {
 		c.sends.CompareAndSwap(nil, new(callSends))
 	}
-	s := c.sends.Load()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.returned {
-		return nil
+	for s := c.sends.Load(); s != handlerReturned; {
+		state := s.state.Load()
+		if state&sendsClosed != 0 {
+			break
+		}
+		if s.state.CompareAndSwap(state, state+1) {
+			return s
+		}
 	}
-	s.pending++
-	return s
+	return nil
 }
 
 // fail records the failure of a pending send without a callback.
 func (s *callSends) fail(p *Producer, topic string, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.failure.err == nil {
-		s.failure = sendFailure{producer: p, topic: topic, err: err}
+	if s.failure.Load() == nil {
+		s.failure.CompareAndSwap(nil, &sendFailure{producer: p, topic: topic, err: err})
 	}
-	s.failure.messages++
+	s.failure.Load().messages.Add(1)
 }
 
 // endSend records that a send has its result. It does nothing if s is nil.
 func (s *callSends) endSend() {
-	if s == nil {
-		return
-	}
-	s.mu.Lock()
-	s.pending--
-	last := s.returned && s.pending == 0
-	s.mu.Unlock()
-	if last {
-		s.then(s.failure)
+	if s != nil && s.state.Add(-1) == sendsClosed {
+		s.then(s)
 	}
 }
 
 // succeeded reports whether all sends have ended without a failure. If so, the call takes no more.
 func (s *callSends) succeeded() bool {
-	if s == nil {
-		return true
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.returned = s.pending == 0 && s.failure.err == nil
-	return s.returned
+	return s == nil || s.state.CompareAndSwap(0, sendsClosed) && s.failure.Load() == nil
 }
 
 // whenEnded calls then once all sends have ended, possibly before it returns. then must not block, because it may run on a
 // producer's goroutine. It does nothing if s is nil.
-func (s *callSends) whenEnded(then func(sendFailure)) {
+func (s *callSends) whenEnded(then func(*callSends)) {
 	if s == nil {
 		return
 	}
-	s.mu.Lock()
-	s.returned, s.then = true, then
-	ended := s.pending == 0
-	s.mu.Unlock()
-	if ended {
-		then(s.failure)
+	if s.then = then; s.state.Or(sendsClosed)&^sendsClosed == 0 {
+		then(s)
+	}
+}
+
+// err returns the handler's error for the failed sends, or nil if there are none.
+func (s *callSends) err() error {
+	if f := s.failure.Load(); f != nil {
+		return fmt.Errorf("a message that the handler sent to topic %q was not stored: %w", f.topic, f.err)
+	}
+	return nil
+}
+
+// leaveToProducer has the next Flush or Close report any failure, because it can't become the result of the call.
+func (s *callSends) leaveToProducer() {
+	if f := s.failure.Load(); f != nil {
+		f.producer.failedUnobserved(f.topic, int(f.messages.Load()), f.err)
 	}
 }

@@ -139,7 +139,7 @@ func (m *QueueMessage) handlerEnded(err error, sends *callSends, running *sync.W
 	switch {
 	case err != nil:
 		m.failed(err)
-		sends.whenEnded(sendFailure.leaveToProducer)
+		sends.whenEnded((*callSends).leaveToProducer)
 	case sends.succeeded():
 		m.settleBy(proto.SettlementAck, 0, "")
 	default:
@@ -161,17 +161,17 @@ func (m *QueueMessage) awaitSends(sends *callSends, running *sync.WaitGroup) {
 	}
 	q.mu.Unlock()
 	running.Add(1)
-	sends.whenEnded(func(failure sendFailure) {
+	sends.whenEnded(func(sends *callSends) {
 		defer running.Done()
 		q.mu.Lock()
 		if m.awaitedAt != nil {
 			m.awaitedAt.awaiting--
 		}
 		q.mu.Unlock()
-		if failure.err == nil {
+		if err := sends.err(); err == nil {
 			m.settleBy(proto.SettlementAck, 0, "")
-		} else if !m.settleBy(proto.SettlementNack, 0, failure.asError().Error()) {
-			failure.leaveToProducer()
+		} else if !m.settleBy(proto.SettlementNack, 0, err.Error()) {
+			sends.leaveToProducer()
 		}
 		q.mu.Lock()
 		defer q.mu.Unlock()

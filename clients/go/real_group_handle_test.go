@@ -351,6 +351,27 @@ func TestRealBrokerABatchHandlerAllocatesNothingPerMessage(t *testing.T) {
 	}
 }
 
+func TestRealBrokerAHandlerThatSendsAllocatesNothingPerMessage(t *testing.T) {
+	const count = 100_000
+	client := processtest.Start(t).Connect()
+	groupTopic(t, client, "t", 1, count)
+	groupTopic(t, client, "out", 1, 0)
+	g, err := client.NewGroupConsumer("g", pulsemq.GroupTopics("t"), stopAtEnd)
+	processtest.Must(t, err)
+	p, err := client.NewProducer()
+	processtest.Must(t, err)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	processtest.Must(t, g.Handle(within(t), func(ctx context.Context, r *pulsemq.Record) error {
+		return p.SendAsync(ctx, &pulsemq.Message{Topic: "out", Value: r.Value}, nil)
+	}))
+	if runtime.ReadMemStats(&after); after.Mallocs-before.Mallocs > count/2 {
+		t.Errorf("%d messages took %d allocations", count, after.Mallocs-before.Mallocs)
+	}
+	processtest.Must(t, g.Close(within(t)))
+	leftAt(t, client, "g", count)
+}
+
 func TestRealBrokerAFailedAssignmentCallbackEndsTheConsumer(t *testing.T) {
 	prepare := func(err error) pulsemq.GroupOption {
 		return pulsemq.GroupOnRebalance(pulsemq.GroupHooks{
