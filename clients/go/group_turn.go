@@ -100,7 +100,8 @@ func (g *GroupConsumer) detachHungTurns() {
 func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	t, p, now := &turn.taken, turn.part, time.Now()
+	t, p := &turn.taken, turn.part
+	now := turn.began.Add(time.Since(turn.began)) // reads one clock, where time.Now reads two
 	switch {
 	case p == nil, turn.void, p.leaving, p.acks.rewind && p.acks.open == nil, g.closed, g.fatal != nil, g.seeks > 0, now.After(g.expires):
 		return false
