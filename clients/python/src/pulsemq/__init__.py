@@ -27,6 +27,7 @@ from pulsemq.errors import (
     SendsFailed,
     TransactionAborted,
     Undecodable,
+    Unfinished,
     Unreachable,
 )
 from pulsemq.group import GroupConsumer
@@ -81,6 +82,7 @@ __all__ = [
     "TransactionAborted",
     "TypedProducer",
     "Undecodable",
+    "Unfinished",
     "Unreachable",
     "connect",
 ]

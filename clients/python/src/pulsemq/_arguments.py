@@ -67,6 +67,8 @@ def require_finished(result: object) -> None:
             "the handler returned a generator, whose body has not run; "
             "pass a function that doesn't use yield"
         )
+    if getattr(type(result), "_is_send", False):  # the call waits for its sends anyway
+        return
     if isinstance(result, Future):
         raise TypeError("the handler returned a Future; wait for it with its result method")
     if inspect.isawaitable(result):

@@ -5,6 +5,7 @@ import contextlib
 from collections.abc import Coroutine
 from functools import partial
 
+from pulsemq._acking import Acking
 from pulsemq._backoff import follow_redirects, retry
 from pulsemq._cluster import TOPIC_GONE, Cluster
 from pulsemq._commit_requests import CommitRequests
@@ -16,7 +17,6 @@ from pulsemq._protocol.fetch_offsets import (
     FetchOffsetsRequest,
     FetchOffsetsResponse,
 )
-from pulsemq._reading import Reading
 from pulsemq._recovery import Recovery
 from pulsemq._tasks import shared, spawn, within
 from pulsemq.errors import Code, Error, Refused
@@ -25,9 +25,12 @@ from pulsemq.options import ConsumerOptions, Start
 # Refusals of a commit after which the next assignment tells more.
 _TOLD_OTHERWISE = {Code.STALE_EPOCH, *TOPIC_GONE}
 
+# How often manual mode commits its acks, in seconds. It is the default of commit_interval.
+_MANUAL_COMMIT_INTERVAL = 1.0
 
-class Committing(Reading):
-    """Reads from a group's committed offsets, and commits the processed ones."""
+
+class Committing(Acking):
+    """Reads from a group's committed offsets, and commits the acked messages."""
 
     _member: Member
 
@@ -41,7 +44,8 @@ class Committing(Reading):
         commit_start: bool,
     ) -> None:
         super().__init__(cluster, group, options)
-        self._rebalance_timeout, self._commit_interval = rebalance_timeout, commit_interval
+        self._rebalance_timeout, self._manual = rebalance_timeout, commit_interval is None
+        self._commit_interval = commit_interval or _MANUAL_COMMIT_INTERVAL
         self._commits = CommitRequests(group)
         # Whether the application is known to commit. A rebalance doesn't wait for one that isn't.
         self._group_commits = commit_interval is not None
@@ -50,6 +54,10 @@ class Committing(Reading):
 
     def _lose(self, p: Partition) -> Coroutine[None, None, None]:
         """Stop reading a partition after STALE_EPOCH. The result calls on_lost."""
+        raise NotImplementedError
+
+    def _is_polling(self) -> bool:
+        """Return whether a poll or a loop is waiting for messages."""
         raise NotImplementedError
 
     def _owned(self, partitions: list[Partition]) -> list[Partition]:
@@ -91,6 +99,15 @@ class Committing(Reading):
             p.start = p.position
             self._commit_start(p)
 
+    @property
+    def _commits_in_background(self) -> bool:
+        """Manual mode waits for the first ack, because commit_start may forbid a commit."""
+        return self._has_acked or not self._manual
+
+    def _begin_acking(self) -> None:
+        super()._begin_acking()
+        self._begin_committing()
+
     def _begin_committing(self) -> None:
         if not self._group_commits:
             self._group_commits = True
@@ -107,21 +124,22 @@ class Committing(Reading):
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Commit the offset after a gap, so that a program that exits on the error can restart."""
-        uncommitted = p.uncommitted_before(p.processed)
+        self._apply_acks()
         await super()._continue_at(p, offset)
         stores_start = self._stores_start and self._fetcher.start_at != "earliest"
-        if self._commit_interval or ((self._group_commits or stores_start) and not uncommitted):
+        if (self._group_commits or stores_start) and not p.open:
             committing = shared(follow_redirects(partial(self._commit, p, offset)))
             with contextlib.suppress(Error):  # a restart then reports the gap again
                 await within(self._rebalance_timeout / 4, asyncio.shield(committing))
 
     def _uncommitted(self) -> list[Partition]:
         """Return the partitions that may need a commit, without visiting the idle ones."""
+        self._apply_acks()
         pending = self._owned(
             [
                 p
                 for p in self._touched
-                if p.processed > p.committed or p.acks.blocked or p is self._at_hand
+                if p.position > p.committed or p.open or p.acks.blocked or p is self._at_hand
             ]
         )
         self._touched = set(pending)
@@ -152,11 +170,16 @@ class Committing(Reading):
         p.committed = max(p.committed, offset)
         self._asked.notify()  # a rebalance may be waiting
 
-    async def _commit_often(self, interval: float) -> None:
+    async def _commit_often(self) -> None:
         recovery = Recovery(self._cluster, f"the commits of group {self._group!r}")
         seen: set[int | None] = set()  # the codes since all commits last succeeded
         while True:
-            await asyncio.sleep(interval)
+            await asyncio.sleep(self._commit_interval)
+            self._apply_acks()
+            if self._manual and self._is_polling() and (overdue := self._overdue()):
+                self._raise_later(overdue)
+            if not self._commits_in_background:
+                continue
             failures = await self._commit_all(self._uncommitted(), deferrable=not self._closed)
             errors = {e.code: e for e in failures if isinstance(e, Error)}
             if not errors:

@@ -220,7 +220,7 @@ class Fetcher:
         details = e.details if isinstance(e, Refused) else Failure(0, "")
         if details.offsets and p.from_earliest:
             p.next = details.offsets.earliest
-            p.position = p.processed = p.next
+            p.position = p.next
         elif details.offsets and self._reset != "stop":
             p.next, p.next_epoch = getattr(details.offsets, self._reset), -1
             self._tell(p, e, stopped=False)

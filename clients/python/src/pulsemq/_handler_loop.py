@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import inspect
 from collections.abc import Callable
-from contextvars import ContextVar
 from dataclasses import dataclass
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from pulsemq._arguments import require_finished
 from pulsemq._cluster import TOPIC_GONE
+from pulsemq._handler_call import HandlerCall, SendingCalls, current_call
 from pulsemq._partition import Partition
 from pulsemq._tasks import Signal, log, spawn
 from pulsemq.errors import Error, PartitionError
@@ -21,12 +21,16 @@ from pulsemq.record import Record
 if TYPE_CHECKING:
     from pulsemq.group import GroupConsumer
 
+# No call starts while this many are waiting for their sends.
+_SENDING_MAX = 10_000
 
-@dataclass(slots=True, eq=False)
-class Call:
-    """A running call. Its records lie between its partition's processed offset and position."""
+
+@dataclass(eq=False)
+class Call(HandlerCall):
+    """A call of a group's handler. Its messages stay open until it has succeeded."""
 
     partition: Partition
+    offsets: range
     moves: int  # of the partition, which tells whether a seek has happened since
     began: float
     task: asyncio.Task[Any] | None  # None if the call can't be interrupted
@@ -37,10 +41,6 @@ class Call:
         if self.task and not self.canceled:
             self.task.cancel()
         self.canceled = True
-
-
-# The blocking client copies the context between threads, so this is set on a handler's thread too.
-current_call: ContextVar[Call | None] = ContextVar("pulsemq_call", default=None)
 
 
 class HandlerLoop:
@@ -61,6 +61,7 @@ class HandlerLoop:
         self.stopping = False
         self._failure: BaseException | None = None
         self._changed = Signal()  # a task or the consumer's close has ended
+        self._sends = SendingCalls(self._sends_ended)
 
     async def run(self, concurrency: int) -> None:
         self._tasks = [spawn(self._work()) for _ in range(concurrency)]
@@ -69,16 +70,17 @@ class HandlerLoop:
         if self._consumer._ending:
             self.watch(self._consumer._ending)
         try:
-            await self._changed.until(self._ended)
+            await self._wait()
         except asyncio.CancelledError:
             self._stop()
-            await self._changed.until(self._ended)
+            await self._wait()
             if isinstance(self._failure, Exception):
                 log.warning("a canceled handler loop has also failed", exc_info=self._failure)
             raise
         finally:
-            for call in self._consumer._calls.values():  # left by a second cancellation
-                call.cancel()
+            # A second cancellation leaves calls behind.
+            calls = [*self._consumer._calls.values(), *self._consumer._sending]
+            self._consumer._cancel_calls([call.partition for call in calls])
         if self._failure:
             raise self._failure
 
@@ -89,6 +91,11 @@ class HandlerLoop:
     def _ended(self) -> bool:
         closing = self._consumer._ending
         return closing.done() if closing else all(task.done() for task in self._tasks)
+
+    async def _wait(self) -> None:
+        await self._changed.until(self._ended)
+        await self._consumer._asked.until(lambda: not self._consumer._sending)
+        await self._changed.until(self._ended)  # a close may have begun meanwhile
 
     def _stop(self, failure: BaseException | None = None) -> None:
         """Start no more calls."""
@@ -110,6 +117,8 @@ class HandlerLoop:
         consumer = self._consumer
         self._reading.add(task)
         try:
+            while len(consumer._sending) >= _SENDING_MAX:
+                await consumer._asked.wait()
             while True:
                 try:
                     return await consumer._wait_for_records(yielding=True)
@@ -124,9 +133,12 @@ class HandlerLoop:
 
     async def _call(self, p: Partition, task: asyncio.Task[Any]) -> None:
         consumer = self._consumer
+        epoch = p.position_epoch
         records = consumer._collect(p, self._batch_size)
+        consumer._opened(p, records, epoch)
         count, succeeded = len(records), False
-        call = Call(p, p.moves, monotonic(), task if self._interruptible else None)
+        offsets = range(records[0].offset, records[-1].offset + 1)
+        call = Call(p, offsets, p.moves, monotonic(), task if self._interruptible else None)
         consumer._calls[p.place] = call
         current_call.set(call)
         try:
@@ -143,6 +155,7 @@ class HandlerLoop:
             elif isinstance(e, Exception):
                 log.warning("a canceled call of group %r failed", consumer._group, exc_info=True)
         finally:
+            call.returned = True
             if call.canceled and call.task:
                 task.uncancel()
             if consumer._hung.get(p.place) is call:
@@ -178,16 +191,38 @@ class HandlerLoop:
     def _finish(self, call: Call, succeeded: bool) -> None:
         consumer, p = self._consumer, call.partition
         del consumer._calls[p.place]
-        if p.moves == call.moves:
-            if succeeded:
-                p.processed, p.processed_epoch = p.position, p.position_epoch
-                consumer._touched.add(p)
-            elif not p.held:
-                consumer._restart(p, p.processed, p.processed_epoch)
+        if succeeded and call.sends:
+            consumer._sending.add(call)
+            self._sends.add(call)
+        else:
+            self._settle(call, succeeded)
+            if call.sends and not call.canceled:  # handle raises the handler's own error
+                call.forget_sends()
         if p.acks.rewind:
             consumer._rewind_soon()
         consumer._asked.notify()
         consumer._fetcher.arrived.notify()  # an idle task may now read this partition
+
+    def _sends_ended(self, call: Call, failure: Exception | None) -> None:
+        consumer = self._consumer
+        if call not in consumer._sending:  # a handover has stopped waiting for it
+            return
+        consumer._sending.remove(call)
+        if failure is not None:
+            call.forget_sends()
+            self._stop(failure)
+        self._settle(call, failure is None)
+        consumer._asked.notify()
+
+    def _settle(self, call: Call, succeeded: bool) -> None:
+        p = call.partition
+        if p.moves != call.moves:
+            return
+        if not succeeded:
+            self._consumer._apply_acks()
+            self._consumer._give_back(p, call.offsets.start)
+        elif not (p.acks.rewind and p.awaits_retry()):  # else its transaction has aborted
+            p.open.close(call.offsets.start, call.offsets.stop)
 
 
 def _needs_decision(e: Error) -> bool:

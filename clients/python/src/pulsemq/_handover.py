@@ -56,6 +56,7 @@ class HandingOver(Committing):
         self._was_idle = False  # an idle read has ended since the last handover began
         self._calls: dict[Place, Call] = {}  # the handler's running calls
         self._prefetched.busy = self._calls
+        self._sending: set[Call] = set()  # calls that have returned, and wait for their sends
         self._hung: dict[Place, Call] = {}  # these keep a slot, but no longer their partition
         self._moving = asyncio.Lock()  # an assignment, or the end
         self._revoking = False
@@ -95,9 +96,12 @@ class HandingOver(Committing):
     async def _wait_for_work(self, gone: list[Partition]) -> None:
         """Wait until the application has finished with partitions that are about to move."""
         await self._asked.until(lambda: not self._is_working_on(gone))
-        if self._commit_interval or self._on_revoked or not self._group_commits:
+        if not self._manual or self._on_revoked or not self._group_commits:
             return
-        while not self._closed and any(p.uncommitted_before(p.position) for p in self._owned(gone)):
+        while not self._closed:
+            self._watch_acks()
+            if not any(p.open and not p.acks.rewind for p in self._owned(gone)):
+                return
             idle = monotonic() - self._read_began if self._reads else 0
             if self._was_idle or idle >= _IDLE_READ:
                 return
@@ -106,22 +110,30 @@ class HandingOver(Committing):
     def _warn_delayed(self, gone: list[Partition]) -> None:
         if not self._is_working_on(gone):
             log.warning(
-                "a rebalance of group %r was delayed by messages that were not committed; "
-                "commit sooner, or set on_revoked to skip this wait",
+                "a rebalance of group %r was delayed by messages that were not acked; "
+                "ack sooner, or set on_revoked to skip this wait",
                 self._group,
             )
 
     def _is_working_on(self, partitions: list[Partition]) -> bool:
-        return any(self._in_use(p) or p.acks.open for p in partitions)
+        self._watch_acks()
+        used = self._in_use()
+        return any(p in used or p.acks.open for p in partitions)
 
-    def _in_use(self, p: Partition) -> bool:
-        call = self._calls.get(p.place)
-        return p is self._at_hand or bool(call and not call.canceled)
+    def _in_use(self) -> set[Partition]:
+        """Return the partitions of the handler's calls, and of the last read if it is open."""
+        used = {c.partition for c in (*self._calls.values(), *self._sending) if not c.canceled}
+        return used | {self._at_hand} if self._at_hand and self._last_read_is_open() else used
 
     def _cancel_calls(self, partitions: list[Partition]) -> None:
         for p in partitions:
             if call := self._calls.get(p.place):
                 call.cancel()
+        moving = set(partitions)
+        for call in [call for call in self._sending if call.partition in moving]:
+            self._sending.remove(call)
+            if call.partition.moves == call.moves:
+                self._give_back(call.partition, call.offsets.start)
         self._asked.notify()
 
     async def _revoke(self, gone: list[Partition]) -> None:
@@ -138,7 +150,7 @@ class HandingOver(Committing):
         self._cancel_calls(self._owned(gone))
         await self._revoke(self._owned(gone))
         gone = self._forget(gone)
-        if self._commit_interval:
+        if self._commits_in_background:
             await self._commit_revoked(gone, seconds)
         if not self._closed:
             self._warn_moved(gone)
@@ -172,6 +184,7 @@ class HandingOver(Committing):
         return f"group {self._group!r}, topic {topic!r}, partition {number}, offset {offset}"
 
     def _forget(self, partitions: list[Partition]) -> list[Partition]:
+        self._apply_acks()
         self._hold(partitions)
         self._touched.difference_update(partitions)
         return [self._partitions.pop(key_of(p)) for p in self._owned(partitions)]

@@ -52,7 +52,7 @@ def give_back(messages: Iterable[QueueMessage]) -> None:
         message._settle(Settlement.RELEASE, _ignore)
 
 
-def ack_unsettled(jobs: Iterable[QueueMessage], done: Done, *, automatic: bool = False) -> int:
+def ack_unsettled(jobs: Iterable[QueueMessage], done: Done, *, deferrable: bool = False) -> int:
     """Ack the jobs that have no outcome yet, and return the number of ranges.
 
     done is called once for each range. A transaction decides the outcome of its own jobs.
@@ -63,14 +63,14 @@ def ack_unsettled(jobs: Iterable[QueueMessage], done: Done, *, automatic: bool =
         if job.settled or job._transaction or job._uncommitted:
             job._settle(Settlement.ACK, job._source._queue._report)
             continue
-        job.settled, job._passed, offset = True, automatic, job._row[OFFSET]
+        job.settled, offset = True, job._row[OFFSET]
         if offset != end or job._source is not source or job.attempt != attempt:
             source, attempt = job._source, job.attempt
             runs.append([])
         runs[-1].append(job)
         end = offset + 1
     for run in runs:
-        run[0]._source.ack_run(run, done)
+        run[0]._source.ack_run(run, done, deferrable)
     return len(runs)
 
 
@@ -216,7 +216,7 @@ class LeasedPartition:
             queue._pace.finished(1, len(message.value or b""), message._arrived_at, monotonic())
             queue._grant_soon()
 
-    def ack_run(self, run: list[QueueMessage], done: Done) -> None:
+    def ack_run(self, run: list[QueueMessage], done: Done, deferrable: bool) -> None:
         """Ack jobs that have consecutive offsets and the same attempt, as one range."""
         size, held = 0, self.held
         for job in run:
@@ -225,7 +225,7 @@ class LeasedPartition:
         self._queue._pace.finished(len(run), size, run[0]._arrived_at, monotonic())
         self._queue._grant_soon()
         what = (run[0].attempt, Settlement.ACK, 0, "")
-        self.settler.add(run[0]._row[OFFSET], what, done, len(run), deferrable=run[0]._passed)
+        self.settler.add(run[0]._row[OFFSET], what, done, len(run), deferrable)
 
     def tick(self, now: float) -> None:
         """See to the leases of which half has passed."""

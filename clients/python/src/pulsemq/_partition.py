@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from pulsemq._batch import Batch
 from pulsemq._cluster import Place
+from pulsemq._open_offsets import OpenOffsets
 from pulsemq._recovery import Recovery
 from pulsemq._tasks import Signal
 from pulsemq._wire import Data
@@ -48,8 +49,7 @@ class Partition:
     next_epoch: int = -1
     position: int = -1  # to be returned
     position_epoch: int = -1
-    processed: int = -1
-    processed_epoch: int = -1
+    open: OpenOffsets = field(default_factory=OpenOffsets)  # only in a group
     committed: int = -1
     start: int = -1  # where a group that had no offset found the latest record, or its start time
     gap: range = range(0)  # the last offsets without records that the position has passed
@@ -73,24 +73,36 @@ class Partition:
     handled_seconds: float = 0  # by a handler loop, since the partition last yielded its turn
     acks: Acks = field(default_factory=Acks)
 
+    @property
+    def processed(self) -> int:
+        """The offset to commit: that of the first open message, or else the position."""
+        return self.open.runs[0].base if self.open.runs else self.position
+
+    @property
+    def processed_epoch(self) -> int:
+        return self.open.runs[0].epoch if self.open.runs else self.position_epoch
+
     def resume_offset(self) -> int:
         """Return where reading continues after a transaction aborts."""
-        return max(self.acks.began, self.acks.acked, min(self.committed, self.processed))
+        return max(self.acks.acked, self.processed)
+
+    def awaits_retry(self) -> bool:
+        """Return whether the record of an aborted transaction has not been acked again."""
+        return self.acks.rewind and self.acks.failed >= self.resume_offset()
 
     def uncommitted_before(self, offset: int) -> bool:
         """Return whether a record before an offset was returned, and has not been committed."""
         return self.before_gap(offset) > max(self.committed, self.acks.began)
 
     def move(self, offset: int, epoch: int = -1) -> None:
-        self.next = self.position = self.processed = offset
-        self.next_epoch = self.position_epoch = self.processed_epoch = epoch
+        self.next = self.position = offset
+        self.next_epoch = self.position_epoch = epoch
+        self.open.runs.clear()
         self.from_earliest, self.gap = False, range(0)
         self.moves += 1
 
     def skip_to(self, offset: int, epoch: int) -> None:
-        """Pass a gap. It counts as processed when the record before it does."""
-        if self.processed == self.position:
-            self.processed, self.processed_epoch = offset, epoch
+        """Pass offsets that have no messages."""
         self.gap = range(self.before_gap(self.position), offset)
         self.position, self.position_epoch = offset, epoch
 

@@ -8,6 +8,7 @@ from typing import Any, Self
 from pulsemq._arguments import to_int
 from pulsemq._cluster import Cluster
 from pulsemq._fetcher import Fetcher
+from pulsemq._open_offsets import END
 from pulsemq._partition import Acks, Partition
 from pulsemq._poll_limit import PollLimit
 from pulsemq._tasks import Closing, Signal, log
@@ -37,7 +38,6 @@ class Reading(Closing):
         self._errors: deque[Exception] = deque()  # to be raised once each
         self._failure: Exception | None = None  # to be raised from now on
         self._at_hand: Partition | None = None  # of what was returned last, until more is asked for
-        self._polled = False  # whether a poll returned it, and not a loop
         self._touched: set[Partition] = set()  # only these can have an offset to commit
         self._reader: asyncio.Task[Any] | None = None  # who asks
         self._asked = Signal()
@@ -72,11 +72,10 @@ class Reading(Closing):
         begin anew after it. It ends when the consumer is closed.
         """
         p = self._at_hand
-        if p and p.records and not p.paused and monotonic() < self._turn_ends:
-            p.processed, p.processed_epoch = p.position, p.position_epoch
-        elif not (p := await self._next()):
+        ready = p and p.records and not p.paused and monotonic() < self._turn_ends
+        if not (p := p if ready else await self._next()):
             raise StopAsyncIteration
-        record, self._polled = p.records.pop(), False
+        record = p.records.pop()
         p.position, p.position_epoch = record.offset + 1, p.records_epoch
         if self._interceptors:
             notify_received(self._interceptors, record, self._group)
@@ -102,13 +101,16 @@ class Reading(Closing):
         p = await self._next(yielding)
         if p is None:
             return []
-        self._polled = not loop
-        records = self._collect(p, most)
+        records = self._returning(p, most, loop=loop)
         more_waiting = most is None and p.buffered > 0
         self._poll_limit.returned(len(records), monotonic(), more_waiting=more_waiting)
         for record in records if self._interceptors else ():
             notify_received(self._interceptors, record, self._group)
         return records
+
+    def _returning(self, p: Partition, most: int | None, *, loop: bool) -> list[Record]:
+        """Take the records of a poll, or of a blocking loop's iteration."""
+        return self._collect(p, most)
 
     def _collect(self, p: Partition, limit: int | None) -> list[Record]:
         """Take a partition's records until its turn ends, or up to its next error."""
@@ -145,10 +147,8 @@ class Reading(Closing):
         return False
 
     async def _next(self, yielding: bool = True) -> Partition | None:
-        """Finish the last read, and wait for the partition of the next one."""
-        if p := self._at_hand:
-            p.processed, p.processed_epoch, self._at_hand = p.position, p.position_epoch, None
-        self._reader = asyncio.current_task()
+        """Wait for the partition of the next read."""
+        self._at_hand, self._reader = None, asyncio.current_task()
         self._asked.notify()
         if p := await self._wait_for_records(yielding):
             self._at_hand = p
@@ -205,7 +205,7 @@ class Reading(Closing):
                 self._restart(p, p.resume_offset())
             elif p.located:  # _locate asks the broker for the outcome
                 p.located = False
-                self._restart(p, p.position)
+                self._restart(p, p.processed)
 
     def _restart(self, p: Partition, offset: int, epoch: int = -1) -> None:
         self._fetcher.stop(p)
@@ -225,9 +225,8 @@ class Reading(Closing):
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Move past a gap or back to a truncation, just before the application learns of it."""
-        p.position = p.processed = offset
-        p.position_epoch = p.processed_epoch = -1
-        p.gap = range(0)
+        p.position, p.position_epoch, p.gap = offset, -1, range(0)
+        p.open.close(offset, END)
         p.committed = min(p.committed, offset)
         p.acks.began = min(p.acks.began, offset)
         p.acks.acked = min(p.acks.acked, offset)
@@ -252,7 +251,7 @@ class Reading(Closing):
         """Go on at another offset, also after the partition has stopped.
 
         Nothing that was read from the old place is returned after it. What a group has committed
-        does not go back.
+        does not go back. A group no longer waits for the acks of the partition's messages.
         """
         if not 0 <= offset < 1 << 63:
             raise ValueError(f"offset is {offset}; it must be between 0 and 2**63-1")

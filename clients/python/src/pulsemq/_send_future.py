@@ -15,6 +15,7 @@ class SendFuture[T](Future[T]):
     """
 
     delivery: Delivery | BatchDelivery
+    _is_send = True
     _expected = False  # a callback, or a thread that waits without a timeout, will get the error
 
     def __init__(self, loop: Loop) -> None:

@@ -34,7 +34,7 @@ Done = Callable[[Error | None], None]
 class Settler:
     """Keeps one SETTLE in flight, with all the outcomes that have accumulated.
 
-    A request with only automatic acks is deferrable. The broker may hold it, so any other outcome
+    A request with only background acks is deferrable. The broker may hold it, so any other outcome
     is sent in a second request instead of waiting for it.
     """
 

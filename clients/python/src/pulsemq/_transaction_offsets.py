@@ -11,15 +11,15 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from pulsemq._backoff import retry
-from pulsemq._partition import Partition
+from pulsemq._partition import Partition, key_of
 from pulsemq._protocol.commit_offset import (
     CommitOffsetItem,
     CommitOffsetRequest,
     CommitOffsetResponse,
 )
 from pulsemq._protocol.shared import TransactionRef
-from pulsemq._tasks import log, spawn
-from pulsemq.errors import Code, Refused
+from pulsemq._tasks import spawn
+from pulsemq.errors import Code, Refused, Unfinished
 from pulsemq.record import Record
 
 if TYPE_CHECKING:
@@ -32,6 +32,17 @@ class StagedOffset:
     def __init__(self, consumer: GroupConsumer, p: Partition) -> None:
         self._consumer, self._partition = consumer, p
         self.offset = self.epoch = -1
+        self.acked: list[int] = []  # an abort opens these messages again
+
+    async def require_finished(self) -> None:
+        """Raise Unfinished if the offset is past a message that nobody has acked."""
+        consumer, p = self._consumer, self._partition
+        await consumer._asked.until(lambda: all(c.partition is not p for c in consumer._sending))
+        consumer._apply_acks()
+        if p.acks.open is self and p.processed < self.offset:
+            when = "before a transaction committed a later offset"
+            advice = "Add tx.ack(record, consumer) for every message"
+            raise Unfinished(*key_of(p), p.processed, when, advice)
 
     async def write(self, ref: TransactionRef) -> None:
         consumer, p = self._consumer, self._partition
@@ -59,11 +70,10 @@ class StagedOffset:
         p.acks.open = None
         if committed:
             p.acks.acked, p.committed = self.offset, max(p.committed, self.offset)
-            if p.position < self.offset:  # a new loop has moved back meanwhile
-                consumer._restart(p, self.offset, self.epoch)
-            elif p.processed < self.offset:
-                p.processed, p.processed_epoch = self.offset, self.epoch
         else:
+            for offset in self.acked:
+                if offset < p.position:
+                    p.open.reopen(offset, monotonic())
             p.acks.unknown = self.offset if unknown else None
             _fail(p, self.offset - 1)
         if p.acks.rewind:
@@ -81,6 +91,7 @@ def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) ->
     if p is None:
         raise rejection("the consumer does not own the partition", Code.STALE_EPOCH)
     consumer._heard, acks = monotonic(), p.acks
+    consumer._apply_acks()
     consumer._touched.add(p)
     if record.offset < max(acks.began, acks.acked):
         raise rejection("the consumer has already committed or skipped it")
@@ -92,17 +103,14 @@ def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) ->
     if acks.unknown is not None:
         raise rejection("the outcome of an earlier transaction is unknown; poll again")
     retried = acks.open and acks.open.offset > acks.failed
-    if _awaits_retry(p) and record.offset > acks.failed and not retried:
+    if p.awaits_retry() and record.offset > acks.failed and not retried:
         raise rejection("the transaction for an earlier record was aborted; poll again")
-    if consumer._commit_interval and record.offset < p.processed and not consumer._warned_late_ack:
-        consumer._warned_late_ack = True
-        log.warning(
-            "a transaction acked a record from an earlier poll, whose offset is also committed "
-            "automatically; pass commit_interval=None to collect several polls"
-        )
     if not acks.open:
         acks.open = StagedOffset(consumer, p)
         staged.add(acks.open)
+    acks.open.acked.append(record.offset)
+    p.open.close(record.offset, record.offset + 1)
+    consumer._looped = None
     if record.offset >= acks.open.offset:
         consumer._prefetched.advance(p)
         acks.open.offset = p.gap.stop if record.offset + 1 in p.gap else record.offset + 1
@@ -111,25 +119,21 @@ def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) ->
 
 
 def rewind_unprocessed(consumer: GroupConsumer) -> None:
-    """Make the next poll rewind every partition that has unprocessed records.
+    """Make the next poll rewind every partition that has open messages.
 
     An aborted transaction's block may have failed before it acked them. A partition with an open
     transaction is left to that transaction.
     """
+    consumer._apply_acks()
     for p in consumer._partitions.values():
-        done = p.processed if consumer._commit_interval else p.resume_offset()
-        if p.located and not p.acks.blocked and p.before_gap(p.position) > done:
+        if p.open and not p.acks.blocked:
             _fail(p, -1)  # no record has failed, so any of them can be acked
             consumer._touched.add(p)
             consumer._rewind_soon()
 
 
-def _awaits_retry(p: Partition) -> bool:
-    return p.acks.rewind and p.acks.failed >= p.resume_offset()
-
-
 def _fail(p: Partition, offset: int) -> None:
     """Note that the transaction for a record did not commit."""
-    if not _awaits_retry(p) or offset < p.acks.failed:
+    if not p.awaits_retry() or offset < p.acks.failed:
         p.acks.failed = offset
     p.acks.rewind = True

@@ -54,6 +54,13 @@ class Outcome:
         for failure in self._failures:
             failure.received(indexes)
 
+    def unreceived(self, indexes: range) -> Exception | None:
+        """Return an error of these messages that the application has not received."""
+        for failure in self._failures:
+            if (error := failure.unreceived(indexes)) is not None:
+                return error
+        return None
+
     def get(self, index: int) -> Result | Exception | None:
         for indexes, first in self._parts:
             if index not in indexes:
@@ -68,6 +75,8 @@ class Outcome:
 
     def has_all(self, indexes: range) -> bool:
         """Return whether all of these messages have a result or an error."""
+        if not self._parts:
+            return False
         left = len(indexes)
         for part, _ in self._parts:
             left -= max(min(part.stop, indexes.stop) - max(part.start, indexes.start), 0)
@@ -92,6 +101,7 @@ class Delivery:
     """
 
     __slots__ = ("_index", "_outcome")
+    _is_send = True
 
     # The producer sets them: an __init__ would be one more call for each record.
     _outcome: Outcome
@@ -123,6 +133,8 @@ class BatchDelivery:
 
     Awaiting it waits for every message, and returns their Results in order or raises BatchFailed.
     """
+
+    _is_send = True
 
     def __init__(self) -> None:
         self._runs: list[tuple[Outcome, range]] = []

@@ -26,6 +26,7 @@ __all__ = [
     "SendsFailed",
     "TransactionAborted",
     "Undecodable",
+    "Unfinished",
     "Unreachable",
 ]
 
@@ -147,6 +148,21 @@ class SendsFailed(Error):
 
 class Closed(Error):
     """The client, producer or consumer has been closed."""
+
+
+class Unfinished(Error):
+    """A message was not acked in time, and will be redelivered. The consumer stays usable.
+
+    Attributes:
+        topic: The message's topic.
+        partition: Its partition.
+        offset: Its offset.
+    """
+
+    def __init__(self, topic: str, partition: int, offset: int, when: str, advice: str) -> None:
+        what = f"{topic}/{partition} offset {offset}"
+        super().__init__(f"{what} was not acked {when}, and will be redelivered. {advice}")
+        self.topic, self.partition, self.offset = topic, partition, offset
 
 
 class ReplyError(Error):

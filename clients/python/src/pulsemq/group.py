@@ -7,9 +7,11 @@ from typing import Self, Unpack
 
 from pulsemq._arguments import reject_generator, to_int
 from pulsemq._cluster import Cluster
-from pulsemq._handler_loop import HandlerLoop, current_call
+from pulsemq._handler_call import current_call
+from pulsemq._handler_loop import Call, HandlerLoop
 from pulsemq._handover import HandingOver, revoking_consumer
 from pulsemq._member import Member, time_to_close
+from pulsemq._open_offsets import END
 from pulsemq._partition import Partition, key_of
 from pulsemq._poll_limit import PollLimit
 from pulsemq._protocol.join_group import GroupKind
@@ -27,9 +29,12 @@ _ONE_HANDLER_LOOP = (
 class GroupConsumer(HandingOver):
     """A member of a consumer group. Use handle, poll or `async for record in consumer`.
 
-    A message counts as processed when its handler returns, or when you ask for the next one.
-    Processed messages are committed periodically, during a rebalance and on close. The group
-    resumes from the committed offsets.
+    A message is processed when its handler succeeds, or when you ack it. Processed messages are
+    committed periodically, during a rebalance and on close. The group resumes from the committed
+    offsets.
+
+    A read raises Unfinished if the previous one has an unacked message, which is then redelivered.
+    With commit_interval=None, each message may stay unacked for poll_interval.
     """
 
     def __init__(
@@ -77,10 +82,8 @@ class GroupConsumer(HandingOver):
         self._fetcher.on_crash = self._member.fail
         self._concurrency = concurrency
         self._handler_loop: HandlerLoop | None = None
-        self._closed_with: list[Partition] = []  # what the member owned when close was called
         self._abandoned: Partition | None = None  # of the last read, if close did not wait for it
         self._warned_abandoned = False
-        self._warned_late_ack = False
         self._heard = 0.0  # when the application has begun or committed last
         self._committer: asyncio.Task[None] | None = None
         self._ending: asyncio.Task[None] | None = None
@@ -90,31 +93,20 @@ class GroupConsumer(HandingOver):
         if not self._begun and not self._closed:
             self._begun, self._heard = True, monotonic()
             self._member.start(self._fetcher.start_at)
-            if self._commit_interval:
-                commits = self._commit_often(self._commit_interval)
-                self._committer = supervise(commits, self._member.fail)
+            self._committer = supervise(self._commit_often(), self._member.fail)
 
     def __aiter__(self) -> Self:
-        """Start a loop. If the previous loop exited early, its current message is redelivered.
-
-        So are the messages of a poll that has not been committed, because they may have failed.
-        """
-        if (p := self._at_hand) and p.position != p.processed:
-            if self._polled:
-                log.warning(
-                    "a loop repeats the messages of the last poll; if they are finished, call "
-                    "commit() before the loop (%s)",
-                    self._describe(p),
-                )
-            self._restart(p, p.processed, p.processed_epoch)
+        """Start a loop. If the previous loop exited early, its unacked message is redelivered."""
+        self._give_back_loop_message()
         return self
 
     async def handle(self, handler: Callable[[Record], object]) -> None:
         """Call a handler for each message, until the consumer is closed.
 
         Each partition's messages are handled in order, and up to concurrency partitions at a time.
-        A message is processed when the handler returns. If the handler raises an exception, this
-        waits for the other calls and raises it, and the message is redelivered.
+        A message is processed when the handler has returned and its sends are stored. If the
+        handler raises an exception, or one of its sends fails unobserved, this waits for the other
+        calls and raises that error. The message is then redelivered.
 
         Temporary errors, gaps and deleted topics are only logged. Canceling this call waits for the
         running handlers, and canceling it again cancels them. A handler that is not async runs on
@@ -145,11 +137,11 @@ class GroupConsumer(HandingOver):
             require_positive(batch_size=to_int("batch_size", batch_size, "a number of messages"))
         if self._handler_loop or self._reads:
             raise Error(_ONE_HANDLER_LOOP)
-        if not self._polled:
-            self.__aiter__()  # which redelivers a loop's unfinished message
-        if p := self._at_hand:
-            p.processed, p.processed_epoch = p.position, p.position_epoch
-        self._at_hand = self._reader = None
+        self._give_back_loop_message()
+        self._at_hand = self._reader = self._polled = None
+        if (unacked := self._with_open_messages()) and not self._closed:
+            raise self._unfinished(unacked, "before the handler loop started")
+        self._begin_acking()
         self._poll_limit.polling(monotonic())
         self._asked.notify()
         self._handler_loop = HandlerLoop(self, handler, batch_size, interruptible=interruptible)
@@ -162,14 +154,20 @@ class GroupConsumer(HandingOver):
         if self._handler_loop:
             raise Error(_ONE_HANDLER_LOOP)
         other = self._reader if self._reads else None
-        if other and not other.cancelling() and self._commit_interval and not self._closed:
+        if other and not other.cancelling() and not self._manual and not self._closed:
             raise Error(
-                "another task or thread is reading from this consumer, and its message would be "
-                "committed before it is processed; create one group consumer for each"
+                "another task or thread is reading from this consumer; create one group consumer "
+                "for each, or pass commit_interval=None"
             )
-        if self._abandoned and self._commit_interval:
-            self._warn_abandoned(self._abandoned)
+        if p := self._abandoned:
+            self._apply_acks()
+            self._abandoned = None
+            if p.open.first(self._last_base):
+                self._warn_abandoned(p)
         return await super()._next(yielding)
+
+    def _is_polling(self) -> bool:
+        return self._reads > 0 and not self._handler_loop
 
     def _session_expired(self) -> bool:
         return monotonic() >= self._member.expires_at
@@ -206,30 +204,24 @@ class GroupConsumer(HandingOver):
         self._member.fail(cause)
 
     async def commit(self) -> None:
-        """Commit every message returned so far, including the current one, and wait until the
-        commit is durable.
+        """Ack the messages of the last read, commit, and wait until the commit is durable.
 
-        It never covers a handler's running calls, even from inside one.
+        Raises Unfinished if a message of an earlier read is unacked. It never acks a handler's
+        message, or the last read if on_revoked is the caller.
         It also stores the start position of partitions that have returned no message yet.
         This fails for a partition whose transaction is open, or has aborted since the last poll.
         After close, it raises STALE_EPOCH if another member has taken over, or if on_revoked
         has started and is not the caller.
         """
-        if self._closed:  # the final commit may be storing the same offsets
-            await self._asked.until(lambda: not self._committing_revoked)
-        self._heard, p = monotonic(), self._at_hand or self._abandoned
-        discarded = False
-        if p and p is self._abandoned and (self._revoking or p.surrendered):
-            # on_revoked can't know whether an exception interrupted the abandoned records, and
-            # other callers can't know whether on_revoked has discarded them.
-            in_callback = self._revoking and revoking_consumer.get() is self
-            discarded, p = not in_callback and p.uncommitted_before(p.position), None
-        self._group_commits = True
+        # The last commit of revoked partitions may be storing the same offsets.
+        await self._asked.until(lambda: not self._committing_revoked)
+        self._heard = monotonic()
+        self._apply_acks()
+        self._has_acked = self._group_commits = True
+        p, discarded = self._ack_last_read()
         for touched in self._touched:
             self._prefetched.advance(touched)
-        if p:
-            p.processed, p.processed_epoch = p.position, p.position_epoch
-        late = [q for q in self._closed_with if q.uncommitted_before(q.processed)]
+        late = [q for q in self._closed_with.values() if q.uncommitted_before(q.processed)]
         pending = list(dict.fromkeys(self._uncommitted() + [q for q in late if not q.surrendered]))
         blocked = [key_of(q) for q in pending if q.acks.blocked]
         for error in await self._commit_all(pending):
@@ -242,15 +234,34 @@ class GroupConsumer(HandingOver):
             )
         if discarded or any(q.surrendered and q.uncommitted_before(q.processed) for q in late):
             raise Refused.of(Code.STALE_EPOCH, "the consumer gave up its partitions when it closed")
-        if p and p.committed < p.processed and not (self._owned([p]) or p in self._closed_with):
+        moved = p and not (self._owned([p]) or p in self._closed_with.values())
+        if p and moved and p.uncommitted_before(p.position):
             raise Refused.of(Code.STALE_EPOCH, "the last message's partition was reassigned")
 
-    async def close(self, timeout: float = 30.0) -> None:
-        """Commit the processed messages and leave the group.
+    def _ack_last_read(self) -> tuple[Partition | None, bool]:
+        """Return the partition of the acked read, and whether on_revoked may have discarded it."""
+        p = last = self._at_hand or self._abandoned
+        discarded = False
+        if self._revoking and revoking_consumer.get() is self:
+            p = None  # the application may still be working on it, or may have failed
+        elif p and p is self._abandoned and (self._revoking or p.surrendered):
+            discarded, p = p.uncommitted_before(p.position), None
+        elif p and not p.acks.blocked:
+            p.open.close(self._last_base, END)
+            self._looped = None
+            self._asked.notify()
+        open_ones = [] if self._handler_loop else self._with_open_messages()
+        if earlier := [q for q in open_ones if q is not last or q.processed < self._last_base]:
+            later = [q for q in open_ones if q not in earlier]
+            raise self._unfinished(earlier + later, "before commit(), which acks only the last read")
+        return p, discarded
 
-        This waits for the current message to be processed, unless the reading task is the
-        caller or has ended. In that case, the message is redelivered if it was not committed. A
-        static member (see the instance option) keeps its partitions until its session times out.
+    async def close(self, timeout: float = 30.0) -> None:
+        """Commit the acked messages and leave the group. Unacked messages are redelivered.
+
+        This waits for the acks of the last read, unless the reading task is the caller or has
+        ended. A static member (see the instance option) keeps its partitions until its session
+        times out.
 
         It also waits for the running handlers, and cancels them at the timeout. If a handler calls
         this, it only begins the close.
@@ -264,11 +275,11 @@ class GroupConsumer(HandingOver):
     async def _close(self, timeout: float) -> None:
         if self._ending is None:
             self._stop_reading()
-            self._closed_with = list(self._partitions.values())
+            self._closed_with = self._partitions.copy()
             self._ending = spawn(self._end(monotonic() + timeout))
             if self._handler_loop:
                 self._handler_loop.watch(self._ending)
-        if (caller := current_call.get()) and caller in self._calls.values():
+        if isinstance(caller := current_call.get(), Call) and caller in self._calls.values():
             if timeout > 0:
                 return
             caller.task = None  # it has to finish closing the client
@@ -277,7 +288,7 @@ class GroupConsumer(HandingOver):
         await asyncio.shield(self._ending)
 
     def _stop_waiting_for_calls(self) -> None:
-        running = [call.partition for call in self._calls.values() if not call.canceled]
+        running = [c.partition for c in (*self._calls.values(), *self._sending) if not c.canceled]
         for p in running:
             self._warn_abandoned(p)
         self._cancel_calls(running)
@@ -288,11 +299,12 @@ class GroupConsumer(HandingOver):
 
     async def _end(self, deadline: float) -> None:
         def finished() -> bool:
-            return not self._at_hand and all(call.canceled for call in self._calls.values())
+            self._watch_acks()
+            return not self._in_use()
 
         await within(deadline - monotonic(), self._asked.until(finished))
         self._stop_waiting_for_calls()
-        if self._at_hand and self._group_commits:
+        if self._at_hand and self._last_read_is_open() and self._group_commits:
             self._warn_abandoned(self._at_hand)
         self._abandon()
         if self._committer:
@@ -307,7 +319,8 @@ class GroupConsumer(HandingOver):
         await within(time_to_close(deadline), give_up_all())
         await self._member.close(deadline)
         self._poll_limit.closed(self._group)
-        if self._stores_start and any(p.committed < 0 <= p.start for p in self._closed_with):
+        unstored = any(p.committed < 0 <= p.start for p in self._closed_with.values())
+        if self._stores_start and unstored:
             log.warning(
                 "the group's start could not be stored, so its next consumer starts at the latest "
                 "message and skips those that arrive until then (group %r)",

@@ -147,14 +147,18 @@ class GroupOptions(ConsumerOptions, MemberOptions, total=False):
     poll_interval: float
     """How long the application may go without polling before it leaves the group. Default: 300.
 
-    It also limits each call of a handler.
+    It also limits each call of a handler, and how long manual mode waits for an ack.
     """
     commit_interval: float | None
-    """The interval between automatic commits. None disables them. Default: 1."""
-    commit_start: bool
-    """Whether a new group stores its start immediately, even with manual commits. Default: True.
+    """The interval between commits of the acked messages. Default: 1.
 
-    With False, a group that starts at "latest" and never commits sees only live messages.
+    None selects manual mode, which allows a read while earlier messages are unacked. Acks are then
+    committed every second.
+    """
+    commit_start: bool
+    """Whether a new group stores its start immediately, even in manual mode. Default: True.
+
+    With False, manual mode stores nothing before the first ack or commit.
     """
     on_assigned: Callback | None
     """Called with newly assigned partitions before they are read. It may seek or pause them.
@@ -182,7 +186,7 @@ class QueueOptions(MemberOptions, total=False):
     handle_timeout: float
     """How long the worker keeps renewing the lease of a running job. Default: 3600."""
     on_error: Callable[[Error], None]
-    """Called with background failures, such as a failed automatic ack. Default: log them."""
+    """Called with background failures, such as a failed ack that nobody waits for. Default: log them."""
 
 
 def require_positive(**options: float) -> None:

@@ -16,6 +16,7 @@ from pulsemq._arguments import reject_generator, to_bytes, to_int
 from pulsemq._backoff import retry
 from pulsemq._batch import HEADER_BYTES, PLAIN_MAX, PLAIN_OVERHEAD
 from pulsemq._cluster import Cluster, Topic
+from pulsemq._handler_call import HandlerCall, current_call, part_of_call
 from pulsemq._headers import Headers
 from pulsemq._partitioner import HASH_BITS, murmur2, murmur2_all, partition_for
 from pulsemq._pending_senders import PendingSenders
@@ -40,6 +41,12 @@ _BACKLOG_YIELDS = 4
 
 # A batch call checks the time after this many keyed messages.
 _KEYED_RUN_MAX = 512
+
+
+def _sending(
+    call: HandlerCall | None, runs: Sequence[tuple[Outcome, range]] = ()
+) -> contextlib.AbstractContextManager[None]:
+    return call.sending(runs) if call else contextlib.nullcontext()
 
 
 class Producer(Closing):
@@ -89,6 +96,7 @@ class Producer(Closing):
         cluster.dialer.expect_responses_within(delivery_timeout, "produce")
         cluster.users.add(self)
 
+    @part_of_call
     async def send(
         self,
         topic: str,
@@ -131,6 +139,8 @@ class Producer(Closing):
         """
         if type(value) is not bytes and value is not None:
             value = to_bytes("value", value)
+        if (call := current_call.get()) is not None and call.returned:
+            call = None
 
         # This fast path for plain records is inline, because calls are most of the cost of sending.
         if (
@@ -153,6 +163,8 @@ class Producer(Closing):
             self._held += size
             delivery = Delivery()
             delivery._outcome, delivery._index = batch.outcome, index
+            if call is not None:
+                call.add(batch.outcome, range(index, index + 1))
             return delivery
 
         if key is not None and type(key) is not bytes:
@@ -181,6 +193,8 @@ class Producer(Closing):
                 self._held += size
                 delivery = Delivery()
                 delivery._outcome, delivery._index = batch.outcome, index
+                if call is not None:
+                    call.add(batch.outcome, range(index, index + 1))
                 return delivery
 
         if partition is not None:
@@ -208,7 +222,8 @@ class Producer(Closing):
             or now > self._turn_ends
             or (partition is not None and not 0 <= partition < len(found.leaders))
         ):
-            found, now = await self._admit(topic, partition, "id" in attributes), monotonic()
+            with _sending(call):
+                found, now = await self._admit(topic, partition, "id" in attributes), monotonic()
         sender = self._sticky.get(topic) if placed_by is None and partition is None else None
         if sender is None or sender.open is None:
             sender = self._choose(topic, found, placed_by, partition)
@@ -243,6 +258,8 @@ class Producer(Closing):
         self._held += size
         delivery = Delivery()
         delivery._outcome, delivery._index = batch.outcome, batch.count - 1
+        if call is not None:
+            call.add(batch.outcome, range(batch.count - 1, batch.count))
         if self._interceptors:
             for callback in filter(None, callbacks):
                 delivery.when_done(Observer(callback))
@@ -256,6 +273,7 @@ class Producer(Closing):
         """
         self._sends_singly = self._held <= first_size
 
+    @part_of_call
     async def send_batch(self, topic: str, messages: Messages) -> list[Result]:
         """Send many messages, wait for all of them, and return their results in order.
 
@@ -274,6 +292,12 @@ class Producer(Closing):
         return await self._submit_encoded(topic, _encode(messages))
 
     async def _submit_encoded(self, topic: str, messages: _Encoded) -> BatchDelivery:
+        delivery, call = BatchDelivery(), current_call.get()
+        with _sending(call if call and not call.returned else None, delivery._runs):
+            await self._submit_each(topic, messages, delivery)
+        return delivery
+
+    async def _submit_each(self, topic: str, messages: _Encoded, delivery: BatchDelivery) -> None:
         self._sends_singly &= len(messages) == 1
         # A message that is not plain counts as a full batch, so that _fill stops before it.
         full = self._batch_bytes
@@ -283,7 +307,7 @@ class Producer(Closing):
         ]
         totals = list(accumulate(sizes, initial=0))
         keys = [m[0] for m in messages if type(m) is tuple] if totals[-1] >= full else []
-        delivery, at, hashes = BatchDelivery(), 0, iter(murmur2_all(keys))
+        at, hashes = 0, iter(murmur2_all(keys))
         while at < len(messages):
             message, count = messages[at], 1
             try:
@@ -309,7 +333,6 @@ class Producer(Closing):
                 if isinstance(message, tuple) and not (self._interceptors or self._queued):
                     count += self._fill_keyed(topic, delivery, messages, hashes, at + 1)
             at += count
-        return delivery
 
     def _fill_keyed(
         self, name: str, into: BatchDelivery, messages: _Encoded, hashes: Iterator[int], start: int

@@ -4,16 +4,17 @@ import asyncio
 import inspect
 import sys
 from collections import defaultdict, deque
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from functools import partial
 from time import monotonic
-from typing import Any
+from typing import Any, Literal, overload
 
 from pulsemq._arguments import reject_generator, require_batch_size, require_finished
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._handle_timeout import HandleTimeout, Running
+from pulsemq._handler_call import HandlerCall, SendingCalls, current_call
 from pulsemq._leasing import LeasedPartition, Leasing, ack_unsettled, give_back
 from pulsemq._lost_leases import LostLeases
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
@@ -28,7 +29,7 @@ from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import reason_for
 from pulsemq._recovery import Recovery
 from pulsemq._tasks import Closing, Signal, log, spawn, supervise, within
-from pulsemq.errors import Code, Error, Undecodable
+from pulsemq.errors import Code, Error, Undecodable, Unfinished
 from pulsemq.interceptor import notify_received
 from pulsemq.options import Start, require_positive, require_start
 from pulsemq.queue_message import QueueMessage
@@ -41,14 +42,20 @@ _TURN_MAX = 0.002
 # How many seconds a job waits for a worker that can decode it.
 _UNDECODABLE_SNOOZE = 60
 
+# Up to this many jobs that only wait for their handlers' sends don't count toward the prefetch.
+_SENDING_MAX = 256
+
 _NO_CONTEXT = nullcontext()
+
+_ADD_ACK = "Add job.ack(wait=False) after your work, or use a handler"
+_ADD_ACK_BATCH = "Add worker.ack_batch(jobs, wait=False) after your work, or use a batch handler"
 
 
 class QueueConsumer(Closing):
     """A worker in a queue group. Use handle, poll or `async for message in consumer`.
 
-    In a loop, a job that you have not settled is acked when you ask for the next one. For many
-    jobs at a time, use handle_batches, poll_batch or batches.
+    A loop must settle each job before it asks for the next one. For many jobs at a time, use
+    handle_batches, poll_batch or batches.
     """
 
     def __init__(
@@ -100,7 +107,13 @@ class QueueConsumer(Closing):
         )  # handle's tasks, unless close canceled them
         self._closers: Running = {}  # the loops and handlers that called close, with their jobs
         self._lost_leases, self._timeouts = LostLeases(group), HandleTimeout(group)
-        self._closed_by_exception = self._warned_read_ahead = False
+        self._closed_by_exception = False
+        # The background acks of other threads. Every read and every tick sends them.
+        self._acks: deque[QueueMessage] = deque()
+        # The handler calls that have returned, and wait for their sends.
+        self._sending: dict[HandlerCall, list[QueueMessage]] = {}
+        self._sending_jobs = 0
+        self._sends = SendingCalls(self._sends_ended)
         self._granting = False
         self._refill_at = 0  # ask for more jobs when no more than this many are ready
         self._turn_ends = 0.0
@@ -160,6 +173,8 @@ class QueueConsumer(Closing):
         if self._handling_failed:  # the other partitions' reports of that fault are outdated
             self._errors = deque(e for e in self._errors if not e.temporary)
         self._batch_size, self._handling_failed = batch_size, False
+        if self._acks:
+            self._apply_acks()
         while not self._ending:
             self._cluster.check()
             if not self._ticker:
@@ -181,7 +196,7 @@ class QueueConsumer(Closing):
         return None
 
     async def __aiter__(self) -> AsyncIterator[QueueMessage]:
-        """Iterate over jobs.
+        """Iterate over jobs. If one is unsettled at the next iteration, that raises Unfinished.
 
         If the loop exits early, its current job is redelivered. That counts as a failed attempt
         unless the loop's task was canceled.
@@ -191,7 +206,8 @@ class QueueConsumer(Closing):
             self._running[task] = [message]
             try:
                 yield message
-                message._ack_automatically()
+                if not message.settled:
+                    self._require_settled([message], batch=False)
             except BaseException:
                 self._abandon([message], task)
                 raise
@@ -200,17 +216,18 @@ class QueueConsumer(Closing):
         await self._confirm_after_close(task)
 
     async def batches(self, batch_size: int) -> AsyncIterator[list[QueueMessage]]:
-        """Iterate over the batches of poll_batch, and ack each one when the next is requested.
+        """Iterate over the batches of poll_batch.
 
-        Jobs that you settle yourself keep their outcome. If the loop exits early, the others are
-        redelivered. That counts as a failed attempt unless the loop's task was canceled.
+        If a job is unsettled at the next iteration, it is nacked, and the loop raises Unfinished.
+        If the loop exits early, the unsettled jobs are redelivered.
+        That counts as a failed attempt unless the loop's task was canceled.
         """
         task = asyncio.current_task()
         while jobs := await self.poll_batch(batch_size):
             self._running[task] = jobs
             try:
                 yield jobs.copy()  # the application may change its list
-                self._ack(jobs)
+                self._require_settled(jobs, batch=True)
             except BaseException:
                 self._abandon(jobs, task)
                 raise
@@ -218,17 +235,51 @@ class QueueConsumer(Closing):
                 self._running.pop(task, None)
         await self._confirm_after_close(task)
 
+    def _require_settled(self, jobs: list[QueueMessage], *, batch: bool) -> None:
+        """End a loop's iteration. Nack its unsettled jobs, and raise Unfinished for them."""
+        self._apply_acks()
+        error = None
+        for job in [job for job in jobs if not job.settled]:
+            if job._transaction or job._uncommitted:  # this nacks it unless the transaction commits
+                job.ack(wait=False)
+            elif job.lost:
+                job._settle(Settlement.NACK, lambda _: None, 0, "the worker lost the job's lease")
+            else:
+                advice = _ADD_ACK_BATCH if batch else _ADD_ACK
+                unfinished = Unfinished(*job.record[:3], "before the next iteration", advice)
+                job._settle(Settlement.NACK, self._report, 0, str(unfinished))
+                error = error or unfinished
+        if error:
+            raise error
+
     async def _confirm_after_close(self, task: object) -> None:
         """Wait for the outcomes of a loop that called close, because that close couldn't."""
         if settlers := {job._source.settler for job in self._closers.pop(task, [])}:
             await within(CLOSE_LEAST, self._idle.until(lambda: not any(s.busy for s in settlers)))
 
-    def ack_batch(self, jobs: Iterable[QueueMessage]) -> asyncio.Future[None]:
+    @overload
+    def ack_batch(
+        self, jobs: Iterable[QueueMessage], *, wait: Literal[True] = True
+    ) -> asyncio.Future[None]: ...
+
+    @overload
+    def ack_batch(self, jobs: Iterable[QueueMessage], *, wait: Literal[False]) -> None: ...
+
+    def ack_batch(
+        self, jobs: Iterable[QueueMessage], *, wait: bool = True
+    ) -> asyncio.Future[None] | None:
         """Ack the jobs that you have not settled or passed to a transaction.
 
         This takes effect without being awaited. Await it to wait for the broker's confirmation.
         If that raises LEASE_LOST, the jobs that were still leased have been acked anyway.
+        With wait=False, there is no result, and a failure goes to on_error.
         """
+        listed = list(jobs)
+        if not all(issubclass(kind, QueueMessage) for kind in set(map(type, listed))):
+            raise TypeError("ack_batch takes the jobs that a queue consumer returned")
+        if not wait:
+            self._ack(listed)
+            return None
         answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         errors: list[Error | None] = []
 
@@ -244,17 +295,19 @@ class QueueConsumer(Closing):
             else:
                 answer.set_result(None)
 
-        listed = list(jobs)
-        if not all(isinstance(job, QueueMessage) for job in listed):
-            raise TypeError("ack_batch takes the jobs that a queue consumer returned")
         if not (ranges := ack_unsettled(listed, done)):
             answer.set_result(None)
         return answer
 
     def _ack(self, jobs: list[QueueMessage]) -> None:
-        ack_unsettled(jobs, self._report, automatic=True)
+        ack_unsettled(jobs, self._report, deferrable=True)
+
+    def _apply_acks(self) -> None:
+        if queued := self._acks:
+            self._ack([queued.popleft() for _ in range(len(queued))])
 
     def _abandon(self, jobs: list[QueueMessage], task: asyncio.Task[Any] | None) -> None:
+        self._apply_acks()
         for job in jobs:
             if task and task.cancelling():
                 job._settle(Settlement.RELEASE, self._report)
@@ -264,10 +317,12 @@ class QueueConsumer(Closing):
     async def handle(self, handler: Callable[[QueueMessage], object]) -> None:
         """Call a handler for each job, up to concurrency at a time, until the consumer is closed.
 
-        Unless the handler settles the job itself, the job is acked when the handler returns and
-        retried when it raises. Canceling this call releases the running jobs without counting an
-        attempt. A handler that is not async runs on the event loop, so it must not block. A handler
-        fails if it returns a generator, or a coroutine or future that it hasn't awaited.
+        Unless the handler settles the job itself, the job is acked when the handler has returned
+        and its sends are stored. It is retried if the handler raises, or if one of its sends fails
+        unobserved. Canceling this call releases the running jobs without counting an attempt.
+
+        A handler that is not async runs on the event loop, so it must not block. A handler fails if
+        it returns a generator, or a coroutine or future that it hasn't awaited.
 
         After handle_timeout, a job's lease is no longer renewed. If the job is still unsettled when
         that lease ends, its handler is canceled and its attempt fails.
@@ -276,7 +331,7 @@ class QueueConsumer(Closing):
         it again to continue.
         """
         reject_generator(handler)
-        await self._handle(self.__aiter__, handler)
+        await self._handle(self._take, handler)
 
     async def handle_batches(
         self, handler: Callable[[list[QueueMessage]], object], batch_size: int
@@ -287,43 +342,35 @@ class QueueConsumer(Closing):
         retried one at a time. Up to concurrency batches run at the same time.
         """
         reject_generator(handler)
-        await self._handle(lambda: self.batches(batch_size), lambda jobs: handler(jobs.copy()))
+        await self._handle(partial(self._take_batch, batch_size), lambda jobs: handler(jobs.copy()))
 
     async def _handle[Work: (QueueMessage, list[QueueMessage])](
-        self, loop: Callable[[], AsyncIterator[Work]], handler: Callable[[Work], object]
+        self, take: Callable[[], Awaitable[Work | None]], handler: Callable[[Work], object]
     ) -> None:
         async def work() -> None:
-            task, timeouts = asyncio.current_task(), self._timeouts
-            async for taken in loop():
+            task = asyncio.current_task()
+            while True:
+                if monotonic() >= self._turn_ends:
+                    await self._end_turn()
+                if not (taken := await take()):
+                    break
+                jobs = self._running[task] = taken if isinstance(taken, list) else [taken]
                 try:
-                    with self._processing(taken):
-                        if inspect.isawaitable(outcome := handler(taken)):
-                            timeouts.handlers[task] = taken if isinstance(taken, list) else [taken]
-                            try:
-                                outcome = await outcome
-                            finally:
-                                del timeouts.handlers[task]
-                                if task in timeouts.canceled:
-                                    timeouts.end_canceled_call(task)
-                        if outcome is not None:
-                            require_finished(outcome)
-                except (Exception, asyncio.CancelledError) as e:
-                    jobs = taken if isinstance(taken, list) else [taken]
-                    # A CancelledError can also come from a subtask that the handler awaited.
-                    if isinstance(e, asyncio.CancelledError) and task and task.cancelling():
-                        self._abandon(jobs, task)
-                        if task not in self._handlers:
-                            return
-                        raise
-                    log.warning(
-                        "the handler of group %r raised an exception", self._group, exc_info=True
-                    )
-                    await self._fail(jobs, e)
+                    await self._call(handler, taken, jobs, task)
+                except BaseException as e:
+                    self._abandon(jobs, task)
+                    if isinstance(e, asyncio.CancelledError) and task not in self._handlers:
+                        return
+                    raise
+                finally:
+                    self._running.pop(task, None)
+            await self._confirm_after_close(task)
 
         workers = [spawn(work()) for _ in range(self._concurrency)]
         self._handlers.update(workers)
         try:
             await asyncio.gather(*workers)
+            await self._idle.until(lambda: not self._sending)
         except Error:
             self._handling_failed = True
             raise
@@ -332,20 +379,85 @@ class QueueConsumer(Closing):
             for worker in workers:
                 worker.cancel()
 
-    def _processing(self, taken: QueueMessage | list[QueueMessage]) -> AbstractContextManager[Any]:
+    async def _call[Work](
+        self,
+        handler: Callable[[Work], object],
+        taken: Work,
+        jobs: list[QueueMessage],
+        task: asyncio.Task[None] | None,
+    ) -> None:
+        timeouts, call = self._timeouts, HandlerCall()
+        current_call.set(call)
+        try:
+            with self._processing(jobs):
+                try:
+                    if (outcome := handler(taken)) is not None and inspect.isawaitable(outcome):
+                        timeouts.handlers[task] = jobs
+                        try:
+                            outcome = await outcome
+                        finally:
+                            del timeouts.handlers[task]
+                            if task in timeouts.canceled:
+                                timeouts.end_canceled_call(task)
+                finally:
+                    call.returned = True
+                if outcome is not None:
+                    require_finished(outcome)
+        except (Exception, asyncio.CancelledError) as e:
+            # A CancelledError can also come from a subtask that the handler awaited.
+            if isinstance(e, asyncio.CancelledError) and task and task.cancelling():
+                raise
+            log.warning("the handler of group %r raised an exception", self._group, exc_info=True)
+            await self._fail(call, jobs, e)
+        else:
+            self._returned(call, jobs)
+
+    def _returned(self, call: HandlerCall, jobs: list[QueueMessage]) -> None:
+        """Ack the jobs of a successful call, as soon as its sends are stored."""
+        if call.sends:
+            self._sending[call] = jobs
+            self._sending_jobs += len(jobs)
+            self._sends.add(call)
+            self._grant_soon()
+        elif len(jobs) == 1:
+            jobs[0]._settle(Settlement.ACK, self._report, 0, "", True)
+        else:
+            self._ack(jobs)
+
+    def _sends_ended(self, call: HandlerCall, failure: Exception | None) -> None:
+        jobs = self._sending.pop(call, [])
+        self._sending_jobs -= len(jobs)
+        if failure is None:
+            self._ack(jobs)
+        elif jobs:
+            log.warning("a send of the handler of group %r failed: %s", self._group, failure)
+            self._forget_sends(call, jobs)
+            for job in jobs:
+                job._settle(Settlement.NACK, self._report, 0, reason_for(failure))
+        if self._ending and not self._sending:
+            self._idle.notify()
+
+    def _forget_sends(self, call: HandlerCall, jobs: list[QueueMessage]) -> None:
+        """Leave a failed call's sends to its retry. If there is none, flush must report them."""
+        self._apply_acks()
+        if not any(job.settled for job in jobs):
+            call.forget_sends()
+
+    def _processing(self, jobs: list[QueueMessage]) -> AbstractContextManager[Any]:
         """Enter the interceptors' contexts for one call of a handler."""
         if not (interceptors := self._cluster.settings.interceptors):
             return _NO_CONTEXT
-        records = [job.record for job in taken] if isinstance(taken, list) else [taken.record]
+        records = [job.record for job in jobs]
         with ExitStack() as stack:
             for interceptor in interceptors:
                 if hasattr(interceptor, "on_process"):  # it need not be a subclass
                     stack.enter_context(interceptor.on_process(records, self._group))
             return stack.pop_all()
 
-    async def _fail(self, jobs: list[QueueMessage], error: BaseException) -> None:
+    async def _fail(self, call: HandlerCall, jobs: list[QueueMessage], error: BaseException) -> None:
         """Nack jobs, unless the group would then skip a job that it cannot decode."""
         reason = reason_for(error)
+        self._forget_sends(call, jobs)
         for job in jobs:
             if job._transaction:  # one that outlasts the handler's call
                 job._transaction._decline(job)
@@ -437,6 +549,7 @@ class QueueConsumer(Closing):
         ahead = self._pace.prefetch()
         if self._batch_size > 1:  # the next batch fills while the handler runs
             ahead = max(ahead, self._batch_size)
+        ahead += min(self._sending_jobs, max(_SENDING_MAX, self._batch_size))
         usual = self._prefetch or self._concurrency * self._batch_size + ahead
         if not (overdue := len(self._timeouts.overdue)):
             return usual
@@ -503,6 +616,7 @@ class QueueConsumer(Closing):
     async def _tick(self) -> None:
         while True:
             await asyncio.sleep(_TICK)
+            self._apply_acks()
             self._timeouts.tick(self._running, monotonic(), self._handle_timeout)
             for p in list(self._active):
                 if p.stopped and not p.busy:
@@ -524,7 +638,7 @@ class QueueConsumer(Closing):
         Handlers that are still running are canceled, and handle returns.
 
         If you call this from a loop or handler, settle its job first. Otherwise this waits for the
-        whole timeout, and the job is acked afterward.
+        whole timeout.
         """
         task = asyncio.current_task()
         if jobs := self._running.get(task):
@@ -550,6 +664,13 @@ class QueueConsumer(Closing):
         self._ending = self._ending or spawn(self._end(monotonic() + timeout, release))
         return self._ending
 
+    def _release_sending(self) -> None:
+        for job in [job for jobs in self._sending.values() for job in jobs if not job.settled]:
+            self._lost_leases.add(job, "the worker was closed before the job's sends were stored")
+            job._settle(Settlement.RELEASE, self._report)
+        self._sending.clear()
+        self._idle.notify()
+
     def _release_running(self) -> None:
         running = [message for p in self._partitions for message in p.held]
         for message in running:
@@ -571,12 +692,15 @@ class QueueConsumer(Closing):
                 self._abandon(jobs, None if self._closed_by_exception else task)
 
     async def _end(self, deadline: float, release: bool) -> None:
+        self._apply_acks()
         await self._lose_all(None)
         # Leases that are still in transit have to arrive before they can be released.
         if removals := [p.settler.after for p in self._partitions if p.settler.after]:
             await asyncio.wait(removals, timeout=CLOSE_LEAST)
         worked = self._idle.until(lambda: not any(p.held for p in self._partitions))
         await within(deadline - monotonic(), worked)
+        self._apply_acks()
+        self._release_sending()
         if release:
             self._release_running()
         else:

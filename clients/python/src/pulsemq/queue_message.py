@@ -7,14 +7,13 @@ from collections.abc import Callable
 from datetime import timedelta
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, Any, overload
+from typing import TYPE_CHECKING, Any, Literal, overload
 
 from pulsemq._attributes import span
 from pulsemq._protocol.leased import LeasedRange
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import cut
 from pulsemq._row import KEY, OFFSET, VALUE, LazyRecord, Row
-from pulsemq._tasks import log
 from pulsemq.errors import Code, Error
 from pulsemq.record import Record
 from pulsemq.serializer import Serializer
@@ -25,10 +24,6 @@ if TYPE_CHECKING:
 
 
 _DAY = 86400
-
-_READ_AHEAD = (
-    "it was acked when its loop or handler moved on; finish each job there, or use poll and ack"
-)
 
 
 class QueueMessage(LazyRecord):
@@ -59,11 +54,10 @@ class QueueMessage(LazyRecord):
     # Most jobs never change these, and defaults in the class make a job cheaper to create.
     lost = False
     _extending = False
-    _passed = False  # its loop or handler has moved on and acked it
     _transaction: Transaction | None = None  # the open one that acks it
     _holding = False  # the broker may hold it for that transaction, so renewals can fail
     _deferred: Callable[[], None] | None = None  # the outcome of a loop that has moved on
-    _uncommitted = ""  # why its transaction failed; turns the automatic ack into a nack
+    _uncommitted = ""  # why its transaction failed; turns a background ack into a nack
 
     @classmethod
     def _for_lease(
@@ -93,19 +87,25 @@ class QueueMessage(LazyRecord):
         Raises Undecodable. In a handler, that fails the job. After its final attempt, the job is
         dead-lettered, or snoozed for a minute if the topic has no dead-letter topic.
         """
-        return self._decode(self.record, kind)
+        return self.record.decode(kind)
 
-    def _decode(self, record: Record, kind: Any) -> Any:
-        if self._passed and not (queue := self._source._queue)._warned_read_ahead:
-            queue._warned_read_ahead = True
-            log.warning(
-                "group %r decoded a job that can't be retried: %s", queue._group, _READ_AHEAD
-            )
-        return record.decode(kind)
+    @overload
+    def ack(self, *, wait: Literal[True] = True) -> asyncio.Future[None]: ...
 
-    def ack(self) -> asyncio.Future[None]:
-        """Mark the job as done. Await the result to wait until the broker has fsynced the ack."""
-        return self._awaited(Settlement.ACK)
+    @overload
+    def ack(self, *, wait: Literal[False]) -> None: ...
+
+    def ack(self, *, wait: bool = True) -> asyncio.Future[None] | None:
+        """Mark the job as done. Await the result to wait until the broker has fsynced the ack.
+
+        wait=False is much faster, and has no result. The ack is sent in the background, and a
+        failure goes to on_error. A job that you have settled or passed to a transaction keeps that
+        outcome.
+        """
+        if wait:
+            return self._awaited(Settlement.ACK)
+        self._settle(Settlement.ACK, self._source._queue._report, 0, "", True)
+        return None
 
     def nack(self, delay: float = 0, reason: str = "") -> asyncio.Future[None]:
         """Retry the job after delay seconds, up to 7 days. 0 uses the queue's backoff."""
@@ -136,8 +136,7 @@ class QueueMessage(LazyRecord):
         return not (self.settled or self.lost) and now < self._extend_at + self._lease_seconds / 2
 
     def _require_unsettled(self) -> None:
-        if self._passed:
-            raise Error(f"the message was already settled: {_READ_AHEAD}")
+        self._source._queue._apply_acks()
         if self.settled:
             raise Error("the message was already settled")
         if self._transaction:
@@ -174,7 +173,12 @@ class QueueMessage(LazyRecord):
         return answer
 
     def _settle(
-        self, how: int, done: Callable[[Error | None], None], delay: float = 0, reason: str = ""
+        self,
+        how: int,
+        done: Callable[[Error | None], None],
+        delay: float = 0,
+        reason: str = "",
+        deferrable: bool = False,
     ) -> None:
         if self.settled:
             return
@@ -185,17 +189,13 @@ class QueueMessage(LazyRecord):
             return
         else:
             if how == Settlement.ACK and self._uncommitted:
-                how, reason = Settlement.NACK, self._uncommitted
+                how, reason, deferrable = Settlement.NACK, self._uncommitted, False
             self.settled = True
             self._source.forget(self)
         if reason:
             reason = cut(reason)
         what = (self.attempt, how, round(delay * 1000) if delay else 0, reason)
-        self._source.settler.add(self._row[OFFSET], what, done, deferrable=self._passed)
-
-    def _ack_automatically(self) -> None:
-        self._passed = not (self.settled or self._transaction or self._uncommitted)
-        self._settle(Settlement.ACK, self._source._queue._report)
+        self._source.settler.add(self._row[OFFSET], what, done, 1, deferrable)
 
     def _keep(self) -> None:
         """Extend the lease on the application's behalf, or reclaim the rest of the last one."""

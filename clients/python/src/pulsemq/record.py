@@ -29,8 +29,8 @@ class Record(NamedTuple):
     def decode(self, kind: Any) -> Any:
         """Deserialize the value with a serializer, or as JSON if kind is a type.
 
-        Raises Undecodable. If that exits a consumer group's loop, the message is not committed,
-        and the next loop starts with it. Catch the exception inside the loop to skip the message.
+        Raises Undecodable. If that exits a consumer group's loop, the message is not acked,
+        and the next loop starts with it. To skip the message, catch the exception and ack it.
         """
         try:
             serializer = serializer_for(kind)

@@ -1,6 +1,7 @@
 """The calling side of "Request and reply" in docs/protocol/behaviour.md."""
 
 import asyncio
+import contextlib
 import random
 import secrets
 from collections.abc import Mapping
@@ -8,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 
 from pulsemq._arguments import require_string
 from pulsemq._cluster import Cluster, Place
+from pulsemq._handler_call import current_call
 from pulsemq._headers import Headers
 from pulsemq._tasks import Closing, fail, spawn
 from pulsemq.consumer import Consumer
@@ -63,6 +65,7 @@ class Requester(Closing):
         deadline = datetime.now(UTC) + timedelta(seconds=timeout)
         correlation = secrets.token_urlsafe(16).encode()
         replied = self._pending[correlation] = asyncio.Future[Record]()
+        call = current_call.set(None)  # the caller gets every failure, so a handler needn't wait
         try:
             async with asyncio.timeout(timeout):
                 listed = [
@@ -79,6 +82,8 @@ class Requester(Closing):
             raise TimeoutError(f"no reply from topic {topic!r} in {timeout} seconds") from None
         finally:
             del self._pending[correlation]
+            with contextlib.suppress(ValueError):  # the garbage collector has another context
+                current_call.reset(call)
         if (text := dict(reply.headers).get("reply-error")) is not None:
             raise ReplyError(text.decode(errors="replace"))
         return reply

@@ -2,8 +2,8 @@
 
 The connections run on a background thread, so a busy program does not lose them. Each call is
 handed to that thread, so use the batch calls for high throughput. Clients, producers and queue
-consumers are thread-safe. Other consumers belong to one thread, although any thread may close them.
-Buffered messages are flushed when the interpreter exits.
+consumers are thread-safe. Other consumers belong to one thread, although any thread may ack their
+messages or close them. Buffered messages are flushed when the interpreter exits.
 """
 
 import asyncio
@@ -24,7 +24,6 @@ from pulsemq._arguments import reject_generator, require_producer_topic
 from pulsemq._blocking_token import BlockingToken
 from pulsemq._handler_threads import HandlerFailed, HandlerThreads
 from pulsemq._loop import Loop
-from pulsemq._protocol.settle import Settlement
 from pulsemq._reading import Reading
 from pulsemq._reply import Reply
 from pulsemq._row import LazyRecord
@@ -305,6 +304,10 @@ class GroupConsumer(Consumer):
         self._loop.call(self._member.__aiter__)
         return iter(self.__next__, None)  # iter() of this begins no further loop
 
+    def ack(self, records: Record | Iterable[Record]) -> None:
+        """Mark messages as processed, as pulsemq.GroupConsumer.ack does. Any thread may call it."""
+        self._member.ack(records)
+
     def handle(self, handler: Callable[[Record], object]) -> None:
         """Call a handler for each message, as pulsemq.GroupConsumer.handle does.
 
@@ -338,8 +341,8 @@ class GroupConsumer(Consumer):
     def close(self, timeout: float = 30.0) -> None:
         """Commit and leave the group.
 
-        This first waits for the running handlers, and for the current message of another thread's
-        loop. If a handler calls this, it only begins the close.
+        This first waits for the running handlers, and for the acks of another thread's last
+        read. If a handler calls this, it only begins the close.
         """
         reader = self._reader
         if not reader or reader is threading.current_thread() or not reader.is_alive():
@@ -351,7 +354,6 @@ class GroupConsumer(Consumer):
 class QueueMessage(_Blocking, LazyRecord):
     """The blocking version of pulsemq.QueueMessage. Its methods wait for the broker's response."""
 
-    ack = _blocking(pulsemq.QueueMessage.ack)
     nack = _blocking(pulsemq.QueueMessage.nack)
     reject = _blocking(pulsemq.QueueMessage.reject)
     release = _blocking(pulsemq.QueueMessage.release)
@@ -374,6 +376,17 @@ class QueueMessage(_Blocking, LazyRecord):
             wrapper.attempt, wrapper.last = job.attempt, job.last
         return wrappers
 
+    def ack(self, *, wait: bool = True) -> None:
+        """Mark the job as done, and wait until the broker has fsynced the ack.
+
+        wait=False is much faster. The ack is sent in the background, and a failure goes to
+        on_error. A job that you have settled or passed to a transaction keeps that outcome.
+        """
+        if wait:
+            self._loop.wait(self._inner.ack)
+        else:
+            _ack_in_background(self._loop, self._inner._source._queue, [self._inner])
+
     @property
     def lost(self) -> bool:
         """Whether the lease was lost, in which case another worker may have the job."""
@@ -387,7 +400,19 @@ class QueueMessage(_Blocking, LazyRecord):
 
     def decode(self, kind: Any) -> Any:
         """Deserialize the value with a serializer, or as JSON if kind is a type."""
-        return self._inner._decode(self.record, kind)
+        return self.record.decode(kind)
+
+
+def _ack_in_background(
+    loop: Loop, consumer: pulsemq.QueueConsumer, jobs: list[pulsemq.QueueMessage]
+) -> None:
+    """Queue acks for the next read or tick. The event loop is woken only if they would be late."""
+    if loop.ended:
+        raise Closed("the client is closed")
+    first = not consumer._acks
+    consumer._acks.extend(jobs)
+    if consumer._ending or (first and consumer._arrived.waiting):
+        loop.post(consumer._apply_acks)
 
 
 class QueueConsumer(_Closing):
@@ -414,45 +439,51 @@ class QueueConsumer(_Closing):
     async def _next_batch(
         self, current: list[pulsemq.QueueMessage], batch_size: int
     ) -> list[QueueMessage]:
-        """Ack the current jobs and replace them with the next batch.
+        """Check that the current jobs are settled, and replace them with the next batch.
 
         Doing all of this in one call on the event loop saves a thread switch for each batch.
         """
-        self._consumer._ack(current)
-        current[:] = await self._consumer._take_batch(batch_size)
+        self._consumer._require_settled(current, batch=True)
+        current.clear()
+        current += await self._consumer._take_batch(batch_size)
         return QueueMessage._wrap(self._loop, current)
 
-    def ack_batch(self, jobs: Iterable[QueueMessage]) -> None:
-        """Ack the jobs that you have not settled, and wait for the broker's confirmation."""
-        inner = [job._inner if isinstance(job, _Blocking) else job for job in jobs]
-        self._loop.wait(lambda: self._consumer.ack_batch(inner))
+    async def _next_job(self, current: list[pulsemq.QueueMessage]) -> list[QueueMessage]:
+        self._consumer._require_settled(current, batch=False)
+        current.clear()
+        if job := await self._consumer._take():
+            current.append(job)
+        return QueueMessage._wrap(self._loop, current)
+
+    def ack_batch(self, jobs: Iterable[QueueMessage], *, wait: bool = True) -> None:
+        """Ack the jobs that you have not settled, and wait for the broker's confirmation.
+
+        With wait=False, the acks are sent in the background, and a failure goes to on_error.
+        """
+        listed = list(jobs)
+        if not all(issubclass(kind, QueueMessage) for kind in set(map(type, listed))):
+            raise TypeError("ack_batch takes the jobs that a queue consumer returned")
+        inner = [job._inner for job in listed]
+        if wait:
+            self._loop.wait(lambda: self._consumer.ack_batch(inner))
+        else:
+            _ack_in_background(self._loop, self._consumer, inner)
 
     def batches(self, batch_size: int) -> Iterator[list[QueueMessage]]:
-        """Iterate over the batches of poll_batch, and ack each one when the next is requested.
+        """Iterate over the batches of poll_batch.
 
-        Jobs that you settle yourself keep their outcome. If the loop exits early, the others are
-        retried.
+        If a job is unsettled at the next iteration, it is nacked, and the loop raises Unfinished.
+        If the loop exits early, the unsettled jobs are retried.
         """
         with self._in_loop() as current:
-            try:
-                while jobs := self._loop.wait(partial(self._next_batch, current, batch_size)):
-                    yield jobs
-            except BaseException:
-                self._loop.post(partial(self._consumer._abandon, current, None))
-                raise
+            while jobs := self._loop.wait(partial(self._next_batch, current, batch_size)):
+                yield jobs
 
     def __iter__(self) -> Iterator[QueueMessage]:
+        """Iterate over jobs. If one is unsettled at the next iteration, that raises Unfinished."""
         with self._in_loop() as current:
-            while message := self.poll():
-                current[:] = [message._inner]
-                settle: Callable[[], None] = partial(
-                    message._inner._settle, Settlement.NACK, self._consumer._report
-                )
-                try:
-                    yield message
-                    settle = message._inner._ack_automatically
-                finally:
-                    self._loop.post(settle)
+            while jobs := self._loop.wait(partial(self._next_job, current)):
+                yield jobs[0]
 
     @contextmanager
     def _in_loop(self) -> Iterator[list[pulsemq.QueueMessage]]:
@@ -463,6 +494,9 @@ class QueueConsumer(_Closing):
         self._consumer._running[thread] = current
         try:
             yield current
+        except BaseException:
+            self._loop.post(partial(self._consumer._abandon, current, None))
+            raise
         finally:
             self._looping.remove(thread)
             self._consumer._running.pop(thread, None)

@@ -151,12 +151,13 @@ class Transaction:
 
         Call this first, because an abort affects only the jobs and consumers passed to ack.
 
-        After an abort, a job is unsettled again. A loop or handler then nacks it instead of acking
-        it, unless you settle it or pass it to another transaction. If you nack, reject, release or
-        snooze the job inside the block, that takes effect and aborts the transaction.
+        After an abort, a job is unsettled again. A loop or handler then nacks it, unless you settle
+        it or pass it to another transaction. If you nack, reject, release or snooze the job inside
+        the block, that takes effect and aborts the transaction.
 
-        For a record, the transaction commits the offset after it, which also covers the earlier
-        records of its partition. After an abort, the next poll returns to the committed offsets.
+        For a record, the transaction commits the offset after it. It aborts with the cause
+        Unfinished if an earlier message of that partition is unacked. After an abort, the next read
+        returns the unacked messages again.
         """
         self._ack(item, consumer)
 
@@ -326,6 +327,8 @@ class Transaction:
     async def _commit(self) -> None:
         if not (self._buffered or self._jobs or self._offsets):
             return
+        for offset in self._offsets:
+            await offset.require_finished()
         try:
             await (await self._write(last=True)).commit()
         except Refused as e:

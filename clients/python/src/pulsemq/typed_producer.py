@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from typing import Unpack
 
+from pulsemq._handler_call import part_of_call
 from pulsemq._tasks import Closing
 from pulsemq.delivery import BatchDelivery, Delivery
 from pulsemq.message import Message, _encode
@@ -18,6 +19,7 @@ class TypedProducer[T](Closing):
     def __init__(self, producer: Producer, topic: str, serializer: Serializer[T]) -> None:
         self._producer, self._topic, self._serializer = producer, topic, serializer
 
+    @part_of_call
     async def send(self, value: T, **options: Unpack[SendOptions]) -> Result:
         """Send an object and wait until it is stored."""
         return await (await self.submit(value, **options))
@@ -27,6 +29,7 @@ class TypedProducer[T](Closing):
         data = self._serializer.serialize(value)
         return await self._producer.submit(self._topic, data, **options)
 
+    @part_of_call
     async def send_batch(self, messages: Iterable[T | Message[T]]) -> list[Result]:
         """Send many objects and wait for all of them, as Producer.send_batch does."""
         return await (await self.submit_batch(messages))

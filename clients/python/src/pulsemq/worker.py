@@ -12,6 +12,7 @@ from time import monotonic
 from typing import Any, Self, Unpack, cast
 
 from pulsemq._arguments import reject_generator, require_batch_size, require_finished
+from pulsemq._handler_call import HandlerCall, current_call
 from pulsemq._signals import on_shutdown_signal
 from pulsemq._tasks import log
 from pulsemq.errors import Closed, PartitionError
@@ -24,9 +25,10 @@ _SIGNAL_CHECK_SECONDS = 0.2
 class Worker:
     """Calls a function for each job of a queue group, on as many threads as `concurrency`.
 
-    A job is acked when the function returns and retried when it raises, unless the function
-    settles the job itself. In a worker process, call run. Inside a web server, which handles
-    signals itself, use start and stop, or a with block.
+    A job is acked when the function has returned and its sends are stored. It is retried if the
+    function raises, or if one of its sends fails unobserved. The function may also settle the job
+    itself. In a worker process, call run. Inside a web server, which handles signals itself, use
+    start and stop, or a with block.
 
     A temporary error, such as a revoked permission, goes to on_error. The worker resumes when its
     cause ends.
@@ -141,16 +143,19 @@ class Worker:
         jobs = [job._inner for job in taken] if isinstance(taken, list) else [taken._inner]
         loop, consumer = self._jobs._loop, self._jobs._consumer
         consumer._timeouts.handlers[threading.get_ident()] = jobs
+        current_call.set(call := HandlerCall())
         try:
             with consumer._processing(jobs):
                 if (result := self._handler(taken)) is not None:
                     require_finished(result)
         except BaseException as e:  # SystemExit would end only this thread
+            call.returned = True
             log.warning("the handler of group %r raised an exception", self._group, exc_info=True)
             with contextlib.suppress(Closed):
-                loop.wait(partial(consumer._fail, jobs, e))
+                loop.wait(partial(consumer._fail, call, jobs, e))
         else:
-            loop.post(partial(consumer._ack, jobs))
+            call.returned = True
+            loop.post(partial(consumer._returned, call, jobs))
         finally:
             del consumer._timeouts.handlers[threading.get_ident()]
 

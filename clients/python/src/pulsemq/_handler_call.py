@@ -1,0 +1,161 @@
+"""The sends of a handler's call, which must be stored before its message is acked."""
+
+import asyncio
+import inspect
+from collections.abc import Callable, Coroutine, Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from functools import wraps
+from typing import Any
+
+from pulsemq._tasks import spawn
+from pulsemq.delivery import Outcome
+from pulsemq.errors import Error
+from pulsemq.record import Result
+
+_ONE = range(1)
+_ENDED = Result("", 0, None, "")
+
+# A long call forgets its successful sends when it has this many, or twice as many as remained.
+_SENDS_MIN = 64
+
+
+class HandlerCall:
+    """One call of a handler. Defaults in the class keep a call without sends cheap."""
+
+    returned = False  # later sends belong to nobody
+    sends: list[tuple[Outcome, range]] | None = None
+    _prune_at = _SENDS_MIN
+    _unstarted: frozenset[Outcome] = frozenset()  # for send coroutines that have not started
+    _failed_tasks: tuple[asyncio.Task[Any], ...] = ()  # each is a send and nothing else
+
+    def add(self, outcome: Outcome, indexes: range) -> None:
+        if not (sends := self.sends):
+            self.sends = [(outcome, indexes)]
+        elif sends[-1][0] is outcome and sends[-1][1].stop == indexes.start:
+            sends[-1] = outcome, range(sends[-1][1].start, indexes.stop)
+        else:
+            sends.append((outcome, indexes))
+            if len(sends) >= self._prune_at:
+                sends[:] = [(o, i) for o, i in sends if not o.has_all(i) or o.unreceived(i)]
+                self._prune_at = max(_SENDS_MIN, 2 * len(sends))
+
+    @contextmanager
+    def sending(self, runs: Iterable[tuple[Outcome, range]] = ()) -> Iterator[None]:
+        """Keep the call from ending while a send waits for buffer space, and then add its runs."""
+        self.add(placeholder := Outcome(), _ONE)
+        try:
+            yield
+        finally:
+            for outcome, indexes in runs:
+                self.add(outcome, indexes)
+            placeholder.set(_ONE, _ENDED)
+
+    def track[T](self, send: Callable[[], Coroutine[Any, Any, T]]) -> Coroutine[Any, Any, T]:
+        """Add a send before it starts, because a new task may start after the handler's return."""
+
+        async def run() -> T:
+            self._unstarted -= {placeholder}
+            try:
+                return await send()
+            except BaseException as e:
+                task = asyncio.current_task()
+                is_task = task and getattr(task.get_coro(), "cr_code", None) is code
+                if task and is_task and (self.returned or isinstance(e, Exception)):
+                    self._failed_tasks += (task,)
+                raise
+            finally:
+                placeholder.set(_ONE, _ENDED)
+
+        self.add(placeholder := Outcome(), _ONE)
+        self._unstarted |= {placeholder}
+        code = run.__code__  # if run referred to itself, only the cycle collector could free it
+        return run()
+
+    def pending(self) -> Outcome | None:
+        """Return a batch with a send that has not ended."""
+        for outcome, indexes in reversed(self.sends or ()):
+            if not outcome.has_all(indexes) and outcome not in self._unstarted:
+                return outcome
+        return None
+
+    def in_doubt(self) -> bool:
+        """Return whether failure may return an error."""
+        if self._unstarted or self._failed_tasks:
+            return True
+        return any(outcome.has_errors for outcome, _ in self.sends or ())
+
+    def failure(self) -> Exception | None:
+        """Return the first error that the application has not received."""
+        if self._unstarted:
+            return RuntimeError("the handler called send without awaiting it, so nothing was sent")
+        for task in self._failed_tasks:
+            if task.cancelled():
+                return Error("a send that the handler had started was canceled")
+            unretrieved = getattr(task, "_log_traceback", True)  # there is no public way to ask
+            if unretrieved and isinstance(error := task.exception(), Exception):
+                return error
+        errors = (outcome.unreceived(indexes) for outcome, indexes in self.sends or ())
+        return next((e for e in errors if e is not None), None)
+
+    def forget_sends(self) -> None:
+        """Keep flush and close from reporting the failed sends of a call that has failed."""
+        for outcome, indexes in self.sends or ():
+            outcome.received(indexes)
+            if not outcome.has_all(indexes):
+                outcome.callbacks += [(index, _ignore) for index in indexes]
+
+
+def _ignore(_: object) -> None:
+    """Receive the result of a send whose message will be processed again."""
+
+
+# The blocking client copies the context between threads, so this is set on a handler's thread too.
+current_call: ContextVar[HandlerCall | None] = ContextVar("pulsemq_call", default=None)
+
+
+def part_of_call[**P, T](
+    send: Callable[P, Coroutine[Any, Any, T]],
+) -> Callable[P, Coroutine[Any, Any, T]]:
+    """Make a send belong to the handler that calls it, even if another task awaits it."""
+
+    @wraps(send)
+    def start(*arguments: P.args, **keywords: P.kwargs) -> Coroutine[Any, Any, T]:
+        if (call := current_call.get()) is None or call.returned:
+            return send(*arguments, **keywords)
+        return call.track(lambda: send(*arguments, **keywords))
+
+    return inspect.markcoroutinefunction(start)
+
+
+class SendingCalls[C: HandlerCall]:
+    """Waits for the sends of calls that have returned. It needs one task for each stored batch."""
+
+    def __init__(self, ended: Callable[[C, Exception | None], None]) -> None:
+        self._ended = ended
+        self._waiting: dict[Outcome, list[C]] = {}
+
+    def add(self, call: C) -> None:
+        if outcome := call.pending():
+            if outcome not in self._waiting:
+                self._waiting[outcome] = []
+                spawn(self._wait(outcome, len(outcome._parts)))
+            self._waiting[outcome].append(call)
+        elif call.in_doubt():
+            spawn(self._decide(call))
+        else:
+            self._ended(call, None)
+
+    async def _wait(self, outcome: Outcome, parts: int) -> None:
+        await outcome.changed.until(lambda: len(outcome._parts) > parts)
+        for call in self._waiting.pop(outcome):
+            self.add(call)
+
+    async def _decide(self, call: C) -> None:
+        # New tasks start first, and the tasks and callbacks that wait for an error receive it.
+        await asyncio.sleep(0)
+        await asyncio.sleep(0)
+        if call.pending():
+            self.add(call)
+        else:
+            self._ended(call, call.failure())
