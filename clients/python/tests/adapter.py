@@ -37,6 +37,7 @@ ERRORS: dict[type[Exception], str] = {
     NotImplementedError: "UNSUPPORTED",
     StopAsyncIteration: "CLOSED",
     pulsemq.Closed: "CLOSED",
+    pulsemq.Unfinished: "UNFINISHED",
     pulsemq.BufferFull: "BUFFER_FULL",
     pulsemq.DeliveryTimeout: "DELIVERY_TIMEOUT",
     pulsemq.Unreachable: "UNREACHABLE",
@@ -140,32 +141,113 @@ class Summary:
         return {"count": sum(len(run) for _, run in self.runs), "bytes": self.size, "runs": runs}
 
 
-class Consumer:
+class Reader:
+    """What the adapter keeps for a consumer or a worker."""
+
+    sdk: Any
+    last: Any
+
+    def __init__(self) -> None:
+        self.returned: list[Any] = []  # the adapter acks these before the next read
+        self.held: dict[tuple[int, int], Any] = {}  # by partition and offset
+
+    def keep(self, message: Any, r: pulsemq.Record, f: Fields) -> None:
+        if f.get("hold") == "true":
+            self.held[r.partition, r.offset] = message
+        else:
+            self.returned.append(message)
+
+    def hand_over(self, f: Fields) -> Any:
+        """Return the message that a verb names, and leave its ack to that verb."""
+        message = self.held[f.get("partition", 0), f["offset"]] if "offset" in f else self.last
+        self.returned = [m for m in self.returned if m is not message]
+        return message
+
+    def forward(self, f: Fields) -> None:
+        """Start a handler that sends each message to another topic."""
+        producer: pulsemq.Producer = objects[f["via"]].sdk
+
+        async def send(message: Any) -> None:
+            if f.get("observe") == "true":
+                with contextlib.suppress(pulsemq.Error):
+                    await producer.send(f["to"], message.value)
+            else:
+                await producer.submit(f["to"], message.value)
+
+        async def send_each(messages: list[Any]) -> None:
+            for message in messages:
+                await send(message)
+
+        batches = f.get("batches") == "true"
+        loop = self.sdk.handle_batches(send_each, 100) if batches else self.sdk.handle(send)
+        self.handling = asyncio.create_task(loop)
+
+    def describe_handling(self) -> Fields:
+        if not self.handling.done():
+            return {"running": "true"}
+        error = self.handling.exception()
+        return {"running": "false", "ended": error_name(error) if error else "NONE"}
+
+
+class Consumer(Reader):
     def __init__(self, sdk: pulsemq.Consumer | pulsemq.GroupConsumer, told: Counter[str]) -> None:
+        super().__init__()
         self.sdk, self.told = sdk, told
-        self.decodes = False
+        self.decodes = self.acks_reads = False
+
+    def ack_returned(self) -> None:
+        returned, self.returned = self.returned, []
+        if returned:
+            self.sdk.ack(returned[0] if len(returned) == 1 else returned)
+
+    def keep(self, message: Any, r: pulsemq.Record, f: Fields) -> None:
+        if isinstance(self.sdk, pulsemq.GroupConsumer):
+            super().keep(message, r, f)
+
+    async def next(self, f: Fields) -> pulsemq.Record:
+        if self.acks_reads:
+            self.ack_returned()
+        found: pulsemq.Record = await anext(self.sdk)
+        self.last = found
+        try:
+            if self.decodes:
+                found.decode(int)
+        except pulsemq.Undecodable:
+            aiter(self.sdk)  # the exception has ended the loop, so start a new one
+            raise
+        self.keep(found, found, f)
+        return found
 
     async def call(self, verb: str, topic: str, _: str, f: Fields) -> Fields | None:
         if verb == "next":
-            found = self.last = await anext(self.sdk)
-            try:
-                if self.decodes:
-                    found.decode(int)
-            except pulsemq.Undecodable:
-                aiter(self.sdk)  # the exception has ended the loop, so start a new one
-                raise
-            return record(found)
+            return record(await self.next(f))
         summary = Summary()
         if verb == "poll":
+            if self.acks_reads:
+                self.ack_returned()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(f.get("wait")):
                     for polled in await self.sdk.poll():
                         summary.add(polled)
+                        self.keep(polled, polled, f)
             return summary.fields()
         if verb == "take":
             for _index in range(f["count"]):
-                summary.add(await anext(self.sdk))
+                summary.add(await self.next(f))
             return summary.fields()
+        if verb == "ack":
+            held = [self.held[f.get("partition", 0), int(n)] for n in f["offsets"].split(",")]
+            self.sdk.ack(held[0] if len(held) == 1 else held)
+            return None
+        if verb == "commit":
+            if "offset" in f:
+                raise NotImplementedError("a commit of one message")
+            self.ack_returned()
+        if verb == "handle":
+            self.forward(f)
+            return None
+        if verb == "handling":
+            return self.describe_handling()
         if verb == "assignment":
             revoked, lost = self.told["on_revoked"], self.told["on_lost"]
             owned = self.told["on_assigned"] - revoked - lost
@@ -187,28 +269,33 @@ def echo(request: pulsemq.Record) -> bytes | None:
     return request.value
 
 
-class Queue:
+class Queue(Reader):
     def __init__(self, client: pulsemq.Client, sdk: pulsemq.QueueConsumer) -> None:
+        super().__init__()
         self.client, self.sdk, self.loop = client, sdk, aiter(sdk)
 
     async def call(self, verb: str, _topic: str, _group: str, f: Fields) -> Fields | None:
+        if verb == "handle" and "via" in f:
+            self.forward(f)
+            return None
         if verb == "handle":
             handler = self.client.producer().responder(echo, f["reply_to"]) if f else work
             self.handling = asyncio.create_task(self.sdk.handle(handler))
             return None
         if verb == "handling":
-            if not self.handling.done():
-                return {"running": "true"}
-            error = self.handling.exception()
-            return {"running": "false", "ended": error_name(error) if error else "NONE"}
+            return self.describe_handling()
         if verb == "next":
+            while self.returned:
+                self.returned.pop().ack(wait=False)
             try:
                 self.last = await anext(self.loop)
             except pulsemq.Error:
                 self.loop = aiter(self.sdk)  # the exception has ended the loop
                 raise
+            self.keep(self.last, self.last.record, f)
             return record(self.last.record) | {"attempt": self.last.attempt}
-        how = f.pop("as")
+        if (how := f.pop("as")) != "extend":
+            self.hand_over({})
         await (self.last.extend(f["delay"]) if how == "extend" else getattr(self.last, how)(**f))
         return None
 
@@ -226,9 +313,9 @@ class Transaction:
                 for text in f.pop("values").split(","):
                     await self.sdk.send(topic, decode(text), **f)
             elif isinstance(source := objects[f["from"]], Queue):
-                self.sdk.ack(source.last)
+                self.sdk.ack(source.hand_over(f))
             else:
-                self.sdk.ack(source.last, source.sdk)
+                self.sdk.ack(source.hand_over(f), source.sdk)
         except pulsemq.Error, ValueError:
             return {"accepted": "false"}
         return {"accepted": "true"}
@@ -366,6 +453,7 @@ async def call(name: str, verb: str, f: Fields) -> Fields | None:
                 f[event] = partial(count, event)
             objects[name] = Consumer(client.group_consumer(group, topic, **f), told)
             objects[name].decodes = decodes
+            objects[name].acks_reads = f.get("commit_interval", 1) is not None
         case "queue":
             objects[name] = Queue(client, client.queue_consumer(group, topic, **f))
         case "transaction":

@@ -25,9 +25,11 @@ def test_readme(broker: Broker) -> None:
         "Order(item='chair', count=2)\n",
         "shipped b'two chairs'\n",
         "[b'3.5', b'4.0']\n",
+        "booked b'12.50'\n",
         "[b'17.5', b'18.0']\n",
-        "sent to anna in attempt 2\n",
+        "resized b'cat.jpg'\n",
         "sent to anna\n",
+        "sent to anna in attempt 2\n",
         "[b'home', b'cart', b'pay']\n",
         "b'invoice for two chairs'\n",
     ]

@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial
 from time import monotonic
+from typing import Any
 
 from pulsemq._cluster import Cluster
 from pulsemq._open_offsets import END, Run
@@ -57,7 +58,7 @@ class Acking(Reading):
             with contextlib.suppress(RuntimeError):  # the event loop has ended
                 wake()
 
-    def _listed(self, records: object) -> list[Record]:
+    def _listed(self, records: Any) -> list[Record]:
         listed = list(records) if isinstance(records, Iterable) else [records]
         if listed != self._polled and not all(isinstance(r, Record) for r in listed):
             raise TypeError("ack takes a record that the consumer returned, or a list of them")

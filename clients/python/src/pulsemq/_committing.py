@@ -47,9 +47,7 @@ class Committing(Acking):
         self._rebalance_timeout, self._manual = rebalance_timeout, commit_interval is None
         self._commit_interval = commit_interval or _MANUAL_COMMIT_INTERVAL
         self._commits = CommitRequests(group)
-        # Whether the application is known to commit. A rebalance doesn't wait for one that isn't.
-        self._group_commits = commit_interval is not None
-        self._stores_start = commit_start  # even before the application is known to commit
+        self._stores_start = commit_start  # even before manual mode's first ack
         self._starts: set[asyncio.Task[None]] = set()  # the commits of starts, which close awaits
 
     def _lose(self, p: Partition) -> Coroutine[None, None, None]:
@@ -82,9 +80,6 @@ class Committing(Acking):
             if found.error.code != Code.OFFSET_OUT_OF_RANGE:
                 Refused.check(found.error)
         p.committed = found.committed
-        has_start = self._fetcher.start_at != "earliest"
-        if found.committed >= 0 and not (has_start and self._stores_start):  # it may be a start
-            self._begin_committing()
         new = found.committed < 0 and p.position < 0
         if p.position < 0:  # else the application has sought
             p.move(found.committed, found.last_epoch)
@@ -95,24 +90,20 @@ class Committing(Acking):
         await super()._locate(p)
         if p.acks.began < 0:
             p.acks.began = p.position
-        if new and has_start:
+        if new and self._fetcher.start_at != "earliest":
             p.start = p.position
             self._commit_start(p)
 
     @property
-    def _commits_in_background(self) -> bool:
+    def _group_commits(self) -> bool:
         """Manual mode waits for the first ack, because commit_start may forbid a commit."""
         return self._has_acked or not self._manual
 
     def _begin_acking(self) -> None:
+        began = self._group_commits
         super()._begin_acking()
-        self._begin_committing()
-
-    def _begin_committing(self) -> None:
-        if not self._group_commits:
-            self._group_commits = True
-            for p in () if self._stores_start else self._partitions.values():
-                self._commit_start(p)
+        for p in () if began or self._stores_start else self._partitions.values():
+            self._commit_start(p)
 
     def _commit_start(self, p: Partition) -> None:
         """Store the start, or the next owner would skip the messages that arrive until then."""
@@ -178,7 +169,7 @@ class Committing(Acking):
             self._apply_acks()
             if self._manual and self._is_polling() and (overdue := self._overdue()):
                 self._raise_later(overdue)
-            if not self._commits_in_background:
+            if not self._group_commits:
                 continue
             failures = await self._commit_all(self._uncommitted(), deferrable=not self._closed)
             errors = {e.code: e for e in failures if isinstance(e, Error)}

@@ -5,7 +5,6 @@ import inspect
 from collections.abc import Coroutine
 from contextvars import ContextVar
 from functools import partial
-from time import monotonic
 
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster, Place
@@ -16,9 +15,6 @@ from pulsemq._reason import text_of
 from pulsemq._tasks import log, within
 from pulsemq.errors import Error
 from pulsemq.options import Callback, ConsumerOptions
-
-# An application whose read has been pending for this many seconds is not about to commit.
-_IDLE_READ = 1.0
 
 # The consumer whose on_revoked the calling code is part of.
 revoking_consumer: ContextVar[HandingOver | None] = ContextVar("revoking_consumer", default=None)
@@ -52,8 +48,6 @@ class HandingOver(Committing):
         super().__init__(cluster, group, options, rebalance_timeout, commit_interval, commit_start)
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
         self._reads = 0  # calls that are waiting for a record
-        self._read_began = 0.0  # of the latest one
-        self._was_idle = False  # an idle read has ended since the last handover began
         self._calls: dict[Place, Call] = {}  # the handler's running calls
         self._prefetched.busy = self._calls
         self._sending: set[Call] = set()  # calls that have returned, and wait for their sends
@@ -63,25 +57,20 @@ class HandingOver(Committing):
         self._committing_revoked = False  # the last commit of revoked partitions is in flight
 
     async def _wait_for_records(self, yielding: bool) -> Partition | None:
-        self._reads, self._read_began = self._reads + 1, monotonic()
+        self._reads += 1
         try:
             return await super()._wait_for_records(yielding)
         finally:
             self._reads -= 1
-            if monotonic() - self._read_began >= _IDLE_READ:
-                self._was_idle = True
-                self._asked.notify()
 
     async def _apply(self, given: dict[Place, int]) -> None:
         async with self._moving:
             gone = [p for p in self._partitions.values() if given.get(p.place) != p.owner_epoch]
             self._hold(gone)
-            self._was_idle = False
-            try:
-                async with asyncio.timeout(self._rebalance_timeout * 3 / 4):
-                    await self._wait_for_work(gone)
-            except TimeoutError:
-                self._warn_delayed(gone)
+            await within(
+                self._rebalance_timeout * 3 / 4,
+                self._asked.until(lambda: not self._is_working_on(gone)),
+            )
             await self._give_up(gone, self._rebalance_timeout / 5)
             new = [Partition(place, epoch, held=True) for place, epoch in given.items()]
             new = [p for p in new if key_of(p) not in self._partitions and not self._closed]
@@ -93,31 +82,13 @@ class HandingOver(Committing):
                 p.held = self._closed
                 self._fetcher.start(p)
 
-    async def _wait_for_work(self, gone: list[Partition]) -> None:
-        """Wait until the application has finished with partitions that are about to move."""
-        await self._asked.until(lambda: not self._is_working_on(gone))
-        if not self._manual or self._on_revoked or not self._group_commits:
-            return
-        while not self._closed:
-            self._watch_acks()
-            if not any(p.open and not p.acks.rewind for p in self._owned(gone)):
-                return
-            idle = monotonic() - self._read_began if self._reads else 0
-            if self._was_idle or idle >= _IDLE_READ:
-                return
-            await within(_IDLE_READ - idle, self._asked.wait())
-
-    def _warn_delayed(self, gone: list[Partition]) -> None:
-        if not self._is_working_on(gone):
-            log.warning(
-                "a rebalance of group %r was delayed by messages that were not acked; "
-                "ack sooner, or set on_revoked to skip this wait",
-                self._group,
-            )
-
     def _is_working_on(self, partitions: list[Partition]) -> bool:
+        """Return whether a rebalance must wait for the application."""
         self._watch_acks()
         used = self._in_use()
+        # A revoke callback can write and ack the earlier reads, and a close doesn't wait for them.
+        if not (self._on_revoked or self._closed):
+            used.update(self._with_open_messages())
         return any(p in used or p.acks.open for p in partitions)
 
     def _in_use(self) -> set[Partition]:
@@ -150,7 +121,7 @@ class HandingOver(Committing):
         self._cancel_calls(self._owned(gone))
         await self._revoke(self._owned(gone))
         gone = self._forget(gone)
-        if self._commits_in_background:
+        if self._group_commits:
             await self._commit_revoked(gone, seconds)
         if not self._closed:
             self._warn_moved(gone)
@@ -171,7 +142,7 @@ class HandingOver(Committing):
 
     def _warn_moved(self, partitions: list[Partition]) -> None:
         for p in partitions:
-            if self._group_commits and p.uncommitted_before(p.position):
+            if p.uncommitted_before(p.position):
                 log.warning(
                     "a partition has moved before its messages were committed; "
                     "its next consumer repeats them (%s)",

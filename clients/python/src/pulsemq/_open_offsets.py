@@ -43,7 +43,11 @@ class OpenOffsets:
 
     def append(self, base: int, end: int, epoch: int, opened: float) -> None:
         runs = self.runs
-        if runs and (last := runs[-1]).next == base and (last.epoch, last.opened) == (epoch, opened):
+        if (
+            runs
+            and (last := runs[-1]).next == base
+            and (last.epoch, last.opened) == (epoch, opened)
+        ):
             last.next = end
         else:
             runs.append(Run(base, end, epoch, opened))

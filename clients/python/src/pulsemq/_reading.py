@@ -86,10 +86,10 @@ class Reading(Closing):
 
         Partitions take turns of about fetch_bytes. The list is empty if the consumer is closed.
         This raises the same errors as a loop over the consumer. A poll may stop at 500 records if
-        larger ones would not be faster, or could outlast a group's poll_interval.
+        larger ones would not be faster. A group also limits it to a quarter of poll_interval.
 
-        Without most, a poll returns up to 8192 records. A group's polls then start with one stored
-        batch, and grow to 10 seconds of work, or half of rebalance_timeout if that is less.
+        Without most, a poll returns up to 8192 records. A group's polls then start with 100 records,
+        and grow to 10 seconds of work, or half of rebalance_timeout if that is less.
         """
         return await self._poll(most, yielding=True)
 
@@ -102,8 +102,7 @@ class Reading(Closing):
         if p is None:
             return []
         records = self._returning(p, most, loop=loop)
-        more_waiting = most is None and p.buffered > 0
-        self._poll_limit.returned(len(records), monotonic(), more_waiting=more_waiting)
+        self._poll_limit.returned(len(records), monotonic())
         for record in records if self._interceptors else ():
             notify_received(self._interceptors, record, self._group)
         return records
@@ -115,8 +114,8 @@ class Reading(Closing):
     def _collect(self, p: Partition, limit: int | None) -> list[Record]:
         """Take a partition's records until its turn ends, or up to its next error."""
         records: list[Record] = []
-        prefetched, most = self._prefetched, min(limit or _POLL_MAX, self._poll_limit.most)
-        enough = min(most, self._poll_limit.combined(explicit=limit is not None))
+        most = min(limit or _POLL_MAX, self._poll_limit.most(explicit=limit is not None))
+        prefetched, enough = self._prefetched, min(most, self._poll_limit.enough)
         buffered_min = max(p.buffered - self._fetcher.fetch_bytes, 0)
         while True:
             room = most - len(records)
@@ -159,7 +158,6 @@ class Reading(Closing):
 
         Without yielding, records that have arrived are returned before any timeout can fire.
         """
-        self._poll_limit.starting_small = False
         try:
             if yielding and monotonic() >= self._turn_ends:
                 await asyncio.sleep(0)

@@ -115,7 +115,7 @@ def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) ->
         consumer._prefetched.advance(p)
         acks.open.offset = p.gap.stop if record.offset + 1 in p.gap else record.offset + 1
         acks.open.epoch = p.position_epoch if p.position == acks.open.offset else -1
-    consumer._begin_committing()
+    consumer._begin_acking()
 
 
 def rewind_unprocessed(consumer: GroupConsumer) -> None:

@@ -217,7 +217,7 @@ class GroupConsumer(HandingOver):
         await self._asked.until(lambda: not self._committing_revoked)
         self._heard = monotonic()
         self._apply_acks()
-        self._has_acked = self._group_commits = True
+        self._has_acked = True
         p, discarded = self._ack_last_read()
         for touched in self._touched:
             self._prefetched.advance(touched)
@@ -253,7 +253,9 @@ class GroupConsumer(HandingOver):
         open_ones = [] if self._handler_loop else self._with_open_messages()
         if earlier := [q for q in open_ones if q is not last or q.processed < self._last_base]:
             later = [q for q in open_ones if q not in earlier]
-            raise self._unfinished(earlier + later, "before commit(), which acks only the last read")
+            raise self._unfinished(
+                earlier + later, "before commit(), which acks only the last read"
+            )
         return p, discarded
 
     async def close(self, timeout: float = 30.0) -> None:
@@ -304,7 +306,7 @@ class GroupConsumer(HandingOver):
 
         await within(deadline - monotonic(), self._asked.until(finished))
         self._stop_waiting_for_calls()
-        if self._at_hand and self._last_read_is_open() and self._group_commits:
+        if self._at_hand and self._last_read_is_open():
             self._warn_abandoned(self._at_hand)
         self._abandon()
         if self._committer:
@@ -318,7 +320,6 @@ class GroupConsumer(HandingOver):
 
         await within(time_to_close(deadline), give_up_all())
         await self._member.close(deadline)
-        self._poll_limit.closed(self._group)
         unstored = any(p.committed < 0 <= p.start for p in self._closed_with.values())
         if self._stores_start and unstored:
             log.warning(

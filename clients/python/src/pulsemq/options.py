@@ -186,7 +186,7 @@ class QueueOptions(MemberOptions, total=False):
     handle_timeout: float
     """How long the worker keeps renewing the lease of a running job. Default: 3600."""
     on_error: Callable[[Error], None]
-    """Called with background failures, such as a failed ack that nobody waits for. Default: log them."""
+    """Called with background failures, such as that of a handler's ack. Default: log them."""
 
 
 def require_positive(**options: float) -> None:

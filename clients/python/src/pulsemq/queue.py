@@ -454,7 +454,9 @@ class QueueConsumer(Closing):
                     stack.enter_context(interceptor.on_process(records, self._group))
             return stack.pop_all()
 
-    async def _fail(self, call: HandlerCall, jobs: list[QueueMessage], error: BaseException) -> None:
+    async def _fail(
+        self, call: HandlerCall, jobs: list[QueueMessage], error: BaseException
+    ) -> None:
         """Nack jobs, unless the group would then skip a job that it cannot decode."""
         reason = reason_for(error)
         self._forget_sends(call, jobs)

@@ -15,7 +15,6 @@ from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import cut
 from pulsemq._row import KEY, OFFSET, VALUE, LazyRecord, Row
 from pulsemq.errors import Code, Error
-from pulsemq.record import Record
 from pulsemq.serializer import Serializer
 
 if TYPE_CHECKING:
