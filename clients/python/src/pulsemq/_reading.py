@@ -86,7 +86,7 @@ class Reading(Closing):
 
         Partitions take turns of about fetch_bytes. The list is empty if the consumer is closed.
         This raises the same errors as a loop over the consumer. A poll may stop at 500 records if
-        larger ones would not be faster. A group also limits it to a quarter of poll_interval.
+        larger ones would not be faster, or could outlast a group's poll_interval.
 
         Without most, a poll returns up to 8192 records. A group's polls then start with 100 records,
         and grow to 10 seconds of work, or half of rebalance_timeout if that is less.

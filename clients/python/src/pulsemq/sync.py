@@ -59,7 +59,7 @@ def _blocking[**P, T](
 ) -> Callable[Concatenate[_Blocking, P], T]:
     """Return the blocking version of a method, with the same signature and documentation."""
 
-    @wraps(method)
+    @wraps(method, updated=())  # its attributes may mark it as a coroutine function
     def wait(self: _Blocking, /, *arguments: P.args, **keywords: P.kwargs) -> T:
         bound: Callable[P, Awaitable[T]] = getattr(self._inner, method.__name__)
         return self._loop.wait(lambda: bound(*arguments, **keywords))
