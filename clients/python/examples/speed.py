@@ -31,12 +31,13 @@ async def main(brokers: str, topic: str, count: int, size: int) -> None:
         print("consume", perf_counter() - began)
 
         done = 0
-        async for job in client.queue_consumer("workers", topic):  # the loop acks each job
+        async for job in client.queue_consumer("workers", topic):
             if done == 0:
                 began = perf_counter()
             if (done := done + 1) > count // 4:
                 await job.ack()
                 break
+            job.ack(wait=False)
         print("work", perf_counter() - began)
 
         await handle(client.group_consumer("handlers", topic), count * size)

@@ -35,11 +35,12 @@ async def with_asyncio(brokers: str, topic: str, count: int, size: int) -> None:
         worker = client.queue_consumer("workers", topic)
         await worker.ack_batch(await worker.poll_batch(1))  # joining the group is not timed
         left, began = count // 4 * size, perf_counter()
-        async for jobs in worker.batches(BATCH_SIZE):  # the loop acks each batch
+        async for jobs in worker.batches(BATCH_SIZE):
             left -= sum(len(job.value or b"") for job in jobs)
             if left <= 0:
                 await worker.ack_batch(jobs)
                 break
+            worker.ack_batch(jobs, wait=False)
         print("work", perf_counter() - began)
 
 
@@ -64,6 +65,7 @@ def blocking(brokers: str, topic: str, count: int, size: int) -> None:
             if left <= 0:
                 worker.ack_batch(jobs)
                 break
+            worker.ack_batch(jobs, wait=False)
         print("work", perf_counter() - began)
 
 

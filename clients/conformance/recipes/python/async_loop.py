@@ -18,6 +18,7 @@ async def main() -> None:
         )
         async for record in consumer:
             await sink.work_async(record.value)
+            consumer.ack(record)
 
 
 asyncio.run(main())

@@ -13,3 +13,4 @@ with (
     signal.signal(signal.SIGTERM, lambda *_: consumer.close())
     for record in consumer:
         sink.work(record.value)
+        consumer.ack(record)

@@ -3,6 +3,7 @@
 import asyncio
 import errno
 import ipaddress
+import re
 import socket
 import ssl
 from collections.abc import Callable, Sequence
@@ -208,6 +209,8 @@ class Dialer:
         )
         try:
             await live.greet(s.name)
+            if re.match(r"v?0\.[0-8]\b", version := live.hello.broker_version):
+                raise Unreachable(f"the broker runs release {version}; upgrade it to 0.9 or later")
             if any(c.hello.cluster_id != live.hello.cluster_id for c in self.connections()):
                 raise Unreachable(f"the broker belongs to another cluster, {live.hello.cluster_id}")
             if live.hello.mechanisms and s.credentials:

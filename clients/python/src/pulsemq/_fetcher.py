@@ -17,10 +17,6 @@ from pulsemq._wire import Data, Malformed
 from pulsemq.errors import Code, Error, PartitionError, Refused
 from pulsemq.options import Mode, Reset, Start, require_one_of, require_start
 
-# Long polls are used only with brokers that allow few subscriptions.
-_FETCH_WAIT_MS = 500
-_FETCH_WAIT_SHARED_MS = 25  # where partitions wait for their turn
-
 _REFETCHES_MAX = 3
 
 # After these errors, the application has to decide where to continue.
@@ -155,26 +151,18 @@ class Fetcher:
 
     async def _fetch(self, p: Partition, live: Connection) -> bool:
         """Send one FETCH, and return whether the partition should now subscribe."""
-        long_poll = "many-subscriptions" not in live.hello.features
-        await self.buffer.begin_fetch(p, long_poll)
+        await self.buffer.begin_fetch(p)
         try:
-            wait = 0
-            if long_poll:
-                spare = self.buffer.can_fetch(long_poll)
-                wait = _FETCH_WAIT_MS if spare else _FETCH_WAIT_SHARED_MS
             _, topic_id, number = p.place
             request = FetchRequest(
-                topic_id, number, -1, p.next, p.next_epoch, 1, wait, self.fetch_bytes, 0
+                topic_id, number, -1, p.next, p.next_epoch, 1, 0, self.fetch_bytes, 0
             )
-            response = await live.ask(request, FetchResponse, wait / 1000)
-            if response.batches or long_poll:
+            response = await live.ask(request, FetchResponse)
+            if response.batches:
                 self.buffer.expect(len(response.batches))
             accepted = self.accept(p, response.batches)
         finally:
             self.buffer.end_fetch()
-        if long_poll:
-            p.recovery.succeeded()
-            return False
         return not accepted or p.next >= response.high_watermark
 
     async def _push(self, p: Partition) -> None:

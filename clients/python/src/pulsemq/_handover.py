@@ -2,7 +2,7 @@
 
 import asyncio
 import inspect
-from collections.abc import Coroutine
+from collections.abc import Container, Coroutine
 from contextvars import ContextVar
 from functools import partial
 
@@ -118,13 +118,14 @@ class HandingOver(Committing):
                 p.surrendered |= self._on_revoked is not None
 
     async def _give_up(self, gone: list[Partition], seconds: float) -> None:
+        interrupted = self._in_use() - {self._at_hand}  # their calls give their messages back
         self._cancel_calls(self._owned(gone))
         await self._revoke(self._owned(gone))
         gone = self._forget(gone)
         if self._group_commits:
             await self._commit_revoked(gone, seconds)
         if not self._closed:
-            self._warn_moved(gone)
+            self._warn_moved(gone, interrupted)
 
     async def _commit_revoked(self, gone: list[Partition], seconds: float) -> None:
         self._committing_revoked = True
@@ -140,9 +141,11 @@ class HandingOver(Committing):
             self._committing_revoked = False
             self._asked.notify()
 
-    def _warn_moved(self, partitions: list[Partition]) -> None:
+    def _warn_moved(
+        self, partitions: list[Partition], interrupted: Container[Partition] = ()
+    ) -> None:
         for p in partitions:
-            if p.uncommitted_before(p.position):
+            if p in interrupted or p.uncommitted_before(p.position):
                 log.warning(
                     "a partition has moved before its messages were committed; "
                     "its next consumer repeats them (%s)",

@@ -90,7 +90,7 @@ class Member:
         self._newest, self._applied = GroupAssignment(-1, False, []), -1
         self._known = KnownTopics(cluster, group)
         self._changed = Signal()
-        self._recovery = Recovery(cluster, f"group {group!r}")
+        self._recovery = Recovery(cluster, f"group {group!r}", Backoff(0.05, 2.0))
         self.keeps_trying = False  # after a temporary error; the first join sets it
         self.in_background = False  # no caller could end the process after a rejected login
         self._ending = False
@@ -178,7 +178,7 @@ class Member:
                 )
                 self._joining = None
             await self._withdraw(None)
-            backoff = Backoff()
+            backoff = Backoff(0.05, 2.0)
             await backoff.wait()
             while self._owner._stuck():
                 await backoff.wait()

@@ -18,7 +18,6 @@ _FIRST_RESPONSE_BYTES = 1 << 20
 class _Fetch(NamedTuple):
     turn: asyncio.Future[None]
     partition: Partition
-    long_poll: bool
 
 
 class ReadBuffer:
@@ -56,9 +55,9 @@ class ReadBuffer:
         """Whether the prefetched records alone keep a fetch waiting."""
         return self._prefetched + self._reserve > self._limit and self._next_fetch() is not None
 
-    def can_fetch(self, long_poll: bool) -> bool:
-        """Return whether a fetch fits. Only long polls may reserve the half that pushes need."""
-        if not long_poll and 2 * self._fetches * self._reserve >= self._limit:
+    def _can_fetch(self) -> bool:
+        """Return whether a fetch fits. Fetches leave half of the buffer to pushes."""
+        if 2 * self._fetches * self._reserve >= self._limit:
             return False
         return self._fetches < _FETCHES_MAX and self._used() + self._reserve <= self._limit
 
@@ -71,11 +70,11 @@ class ReadBuffer:
         self._on_room.add(callback)
         self.admit()
 
-    async def begin_fetch(self, p: Partition, long_poll: bool) -> None:
+    async def begin_fetch(self, p: Partition) -> None:
         """Reserve space for a response until end_fetch."""
         turn = asyncio.get_running_loop().create_future()
         ticket = next(self._tickets)
-        self._waiting[ticket] = _Fetch(turn, p, long_poll)
+        self._waiting[ticket] = _Fetch(turn, p)
         heapq.heappush(self._line, ticket)
         self.admit()
         try:
@@ -128,8 +127,8 @@ class ReadBuffer:
         while self._on_room and self._has_room_for_pushes():
             self._on_room.pop()()
         while self._line and (fetch := self._next_fetch()):
-            turn, _, long_poll = fetch
-            if not self.can_fetch(long_poll):
+            turn = fetch.turn
+            if not self._can_fetch():
                 if self.starved:
                     self._reader.notify()
                 return

@@ -13,7 +13,7 @@ from pulsemq._connection import Connection
 from pulsemq._protocol.init_producer import InitProducerResponse
 from pulsemq._protocol.produce import Acks, ProduceRequest, ProduceResponse
 from pulsemq._recovery import Recovery
-from pulsemq._tasks import fail, spawn
+from pulsemq._tasks import spawn
 from pulsemq.delivery import Outcome
 from pulsemq.errors import Code, DeliveryTimeout, Error, Refused
 from pulsemq.record import Result
@@ -225,14 +225,8 @@ class Sender:
         batch.unsure += 1
         _, topic_id, partition = self.place
         request = ProduceRequest(topic_id, partition, -1, Acks.DURABLE, 0, batch=batch.packed)
-        if not batch.has_attributes or "attributes" in live.hello.features:
-            answer = live.ask(request, ProduceResponse, 0, False, on_done=self._receive)
-            self._queue.unflushed.add(live)
-        else:
-            answer = asyncio.Future()
-            text = "the broker does not support IDs, delays, TTLs or priorities; upgrade it"
-            fail(answer, Refused.of(Code.UNSUPPORTED_VERSION, text))
-            asyncio.get_running_loop().call_soon(self._receive)
+        answer = live.ask(request, ProduceResponse, 0, False, on_done=self._receive)
+        self._queue.unflushed.add(live)
         self._flight.append((batch, answer))
         self._queue.busy.add(self)
         self._queue.message_bytes = batch.size / batch.count

@@ -15,7 +15,6 @@ from pulsemq._partitioner import partition_for
 from pulsemq._protocol.end_transaction import EndTransactionRequest, EndTransactionResponse
 from pulsemq._protocol.init_transaction import InitTransactionRequest, InitTransactionResponse
 from pulsemq._protocol.shared import TransactionRef
-from pulsemq._protocol.tables import Command
 from pulsemq.errors import Code, Error, Refused
 
 _TOPIC = "__pulsemq.transactions"
@@ -121,9 +120,6 @@ class Names:
     async def _create(self, timeout_ms: int) -> Name:
         name = uuid.uuid4().hex
         async with _coordinator(self._cluster, name) as live:
-            if all(c.command != Command.INIT_TRANSACTION for c in live.hello.commands):
-                text = "the broker does not support transactions; upgrade it to 0.3 or later"
-                raise Refused.of(Code.UNKNOWN_COMMAND, text)
             request = InitTransactionRequest(name, timeout_ms)
             answer = await live.ask(request, InitTransactionResponse)
         ref = TransactionRef(name, answer.producer_id, answer.producer_epoch)

@@ -75,7 +75,7 @@ class Client(Closing):
         return producer if topic is None else TypedProducer(producer, topic, serializer_for(kind))
 
     def transaction(self, *, timeout: float | None = None) -> Transaction:
-        """Create a transaction for an async with block. It needs broker release 0.3.
+        """Create a transaction for an async with block.
 
         The broker aborts the transaction timeout seconds after its first write. The default is 10.
         Writes are buffered, so the time usually starts when the block ends.

@@ -327,8 +327,8 @@ class QueueConsumer(Closing):
         After handle_timeout, a job's lease is no longer renewed. If the job is still unsettled when
         that lease ends, its handler is canceled and its attempt fails.
 
-        If this raises a broker's error, the worker leaves its group. After a temporary error, call
-        it again to continue.
+        After a broker's error, this waits for the running handlers and raises the error. The worker
+        leaves its group. If the error is temporary, call this again to continue.
         """
         reject_generator(handler)
         await self._handle(self._take, handler)
@@ -349,7 +349,7 @@ class QueueConsumer(Closing):
     ) -> None:
         async def work() -> None:
             task = asyncio.current_task()
-            while True:
+            while not failed:
                 if monotonic() >= self._turn_ends:
                     await self._end_turn()
                 if not (taken := await take()):
@@ -366,12 +366,19 @@ class QueueConsumer(Closing):
                     self._running.pop(task, None)
             await self._confirm_after_close(task)
 
+        failed = False
         workers = [spawn(work()) for _ in range(self._concurrency)]
         self._handlers.update(workers)
         try:
             await asyncio.gather(*workers)
             await self._idle.until(lambda: not self._sending)
         except Error:
+            failed = True
+            for worker in workers:
+                if worker not in self._running:
+                    worker.cancel()
+            await asyncio.gather(*workers, return_exceptions=True)
+            await self._idle.until(lambda: not self._sending)
             self._handling_failed = True
             raise
         finally:
@@ -477,11 +484,6 @@ class QueueConsumer(Closing):
             for c in (await live.ask(request, DescribeQueueConfigResponse)).configs:
                 if c.key == "dead.letter.topic" and c.value not in ("@topic", topic):
                     return bool(c.value)
-        except Error as e:
-            if e.code != Code.UNKNOWN_COMMAND:  # an older broker has only the topic's setting
-                return False
-        try:
-            live = await self._cluster.any()
             found = await live.ask(DescribeTopicRequest(topic, bytes(16)), DescribeTopicResponse)
         except Error:
             return False
@@ -589,8 +591,6 @@ class QueueConsumer(Closing):
         """Return the room for the jobs of all brokers together, or None if each has its own."""
         subscriptions = self._subscriptions.values()
         if len(subscriptions) < 2 or self._prefetch > self._concurrency or self._pace.prefetch():
-            return None
-        if not all("decline" in s.live.hello.features for s in subscriptions):
             return None
         limit = self._concurrency if self._prefetch else self._wanted()
         room = limit - sum(len(p.held) for p in self._active)

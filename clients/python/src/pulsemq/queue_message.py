@@ -31,7 +31,7 @@ class QueueMessage(LazyRecord):
     ack, nack, reject, release and snooze take effect without being awaited. Await them to wait for
     the broker's confirmation, which follows the fsync. That raises LEASE_LOST if the job was
     already settled or delivered again. If the error's maybe_settled is true, the outcome may have
-    been stored anyway.
+    been stored anyway. Repeating such a call returns the first one's result.
 
     Attributes:
         attempt: The number of this delivery attempt, starting at 1.
@@ -53,6 +53,7 @@ class QueueMessage(LazyRecord):
     # Most jobs never change these, and defaults in the class make a job cheaper to create.
     lost = False
     _extending = False
+    _answered: tuple[int, float, asyncio.Future[None]] | None = None  # for a repeated outcome
     _transaction: Transaction | None = None  # the open one that acks it
     _holding = False  # the broker may hold it for that transaction, so renewals can fail
     _deferred: Callable[[], None] | None = None  # the outcome of a loop that has moved on
@@ -108,7 +109,9 @@ class QueueMessage(LazyRecord):
 
     def nack(self, delay: float = 0, reason: str = "") -> asyncio.Future[None]:
         """Retry the job after delay seconds, up to 7 days. 0 uses the queue's backoff."""
-        return self._awaited(Settlement.NACK, min(max(delay, 0), 7 * _DAY), reason)
+        if not 0 <= delay <= 7 * _DAY:
+            raise ValueError(f"delay is {delay}; it must be between 0 and 7 days")
+        return self._awaited(Settlement.NACK, delay, reason)
 
     def reject(self, reason: str = "") -> asyncio.Future[None]:
         """Dead-letter the job immediately, even if it has attempts left."""
@@ -127,7 +130,9 @@ class QueueMessage(LazyRecord):
 
     def extend(self, seconds: float = 0) -> asyncio.Future[None]:
         """Renew the lease. The duration is 0.1 seconds to 1 day, or 0 for the previous one."""
-        self._lease_seconds = min(max(seconds or self._lease_seconds, 0.1), _DAY)
+        if seconds and not 0.1 <= seconds <= _DAY:
+            raise ValueError(f"seconds is {seconds}; it must be 0, or between 0.1 and 1 day")
+        self._lease_seconds = seconds or self._lease_seconds
         return self._awaited(Settlement.EXTEND, self._lease_seconds)
 
     def _is_leased(self, now: float) -> bool:
@@ -153,6 +158,8 @@ class QueueMessage(LazyRecord):
             deferred()
 
     def _awaited(self, how: int, delay: float = 0, reason: str = "") -> asyncio.Future[None]:
+        if (first := self._answered) and first[:2] == (how, delay) and not first[2].cancelled():
+            return first[2]
         if self._transaction and how not in (Settlement.ACK, Settlement.EXTEND):
             self._transaction._decline(self)
         if how != Settlement.EXTEND or self.settled:
@@ -168,6 +175,8 @@ class QueueMessage(LazyRecord):
             else:
                 answer.set_result(None)
 
+        if how != Settlement.EXTEND:
+            self._answered = how, delay, answer
         self._settle(how, done, delay, reason)
         return answer
 
