@@ -52,7 +52,6 @@ class Nodes:
         self.lags: dict[int, float] = {}  # by node, how much later its responses arrive
         self.failure_timeout_ms = 0
         self.routes: dict[int, int] = {}  # the ports that lead to another node
-        self.features: list[str] = []
         self.connections: list[_Connection] = []
         # Each handler returns a response, an Error, or None to never respond.
         self.handlers: dict[type, Callable[[int, Any], object]] = {
@@ -109,7 +108,7 @@ class _Connection:
             batch_bytes_max=1 << 20, batch_records_max=8192, producer_batches_in_flight_max=5
         )
         self._nodes = nodes
-        self.hello = SimpleNamespace(node_id=node, limits=limits, features=nodes.features)
+        self.hello = SimpleNamespace(node_id=node, limits=limits)
         self._answers: dict[asyncio.Future[object], None] = {}  # the pending ones
         self.failure: Error | None = None
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}

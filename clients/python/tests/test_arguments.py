@@ -160,7 +160,6 @@ UNFINISHED: list[Callable[[], object]] = [
     lambda: async_generator(None),
     lambda: asyncio.sleep(0),
     concurrent.futures.Future,
-    pulsemq.Delivery,
 ]
 
 

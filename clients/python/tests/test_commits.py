@@ -8,26 +8,23 @@ import pytest
 from scripted_group import Group
 from simulation import Nodes, simulate
 
-from pulsemq import Client, Refused
+from pulsemq import Client, Refused, Unfinished
 from pulsemq._protocol.commit_offset import CommitOffsetRequest
 from pulsemq._tasks import within
 
 
 @pytest.mark.parametrize("interval", [None, 1])
-@pytest.mark.parametrize("empty_read", [False, True])
 @pytest.mark.parametrize("obstacle", [None, "successor", "callback"])
 def test_a_commit_after_close_is_stored_or_fails(
-    interval: float | None, empty_read: bool, obstacle: str | None
+    interval: float | None, obstacle: str | None
 ) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         group, on_revoked = Group(nodes, 2), (lambda _: None) if obstacle == "callback" else None
         consumer = await group.join(client, 3, commit_interval=interval, on_revoked=on_revoked)
-        for _ in range(2):
-            await consumer.poll(3)
+        consumer.ack(await consumer.poll(3))
+        await consumer.poll(3)
         await consumer.close()
         assert group.offsets.get(1, 0) == 0
-        if empty_read:
-            assert await consumer.poll() == []
         group.taken_over = obstacle == "successor"
         if not obstacle:
             await consumer.commit()
@@ -54,9 +51,10 @@ def test_a_commit_waits_for_the_final_commit_of_a_close(
             client, 3, on_revoked=lambda _: consumer.commit() if callback_commits else None
         )
         nodes.delays[CommitOffsetRequest], group.taken_over = 0.1, taken_over
-        async for _ in consumer:
+        async for record in consumer:
             closing = asyncio.create_task(consumer.close())
             await asyncio.sleep(0.01)
+            consumer.ack(record)
         await asyncio.sleep(0.01)
         async with asyncio.timeout(1):
             with pytest.raises(Refused, match="STALE_EPOCH") if taken_over else nullcontext():
@@ -78,6 +76,7 @@ def test_a_revoke_callback_does_not_commit_the_record_that_raised() -> None:
                 async for record in consumer:
                     if record.offset == 1:
                         raise ValueError
+                    consumer.ack(record)
         assert group.offsets == {0: 1}
 
     simulate(test)
@@ -95,7 +94,7 @@ def test_a_commit_during_the_revoke_callback_of_a_close_fails(interval: float | 
             finish.clear()
 
         consumer = await group.join(client, 3, commit_interval=interval, on_revoked=on_revoked)
-        await consumer.poll(1)
+        consumer.ack(await consumer.poll(1))
         await consumer.poll(2)
         closing = asyncio.create_task(consumer.close(5))
         await revoking.wait()
@@ -122,7 +121,7 @@ def test_a_revoke_callback_that_outlasts_the_close_does_not_commit_the_current_r
             await asyncio.shield(commits[0])  # like a thread, which a close can't cancel
 
         consumer = await group.join(client, 3, commit_interval=None, on_revoked=on_revoked)
-        await consumer.poll(1)
+        consumer.ack(await consumer.poll(1))
         await consumer.poll(2)
         await consumer.close(5)
         with pytest.raises(Refused, match="STALE_EPOCH"):
@@ -147,63 +146,55 @@ def test_a_close_that_abandons_a_record_warns(
     simulate(test)
 
 
-@pytest.mark.parametrize(
-    ("ending", "seconds"), [("commit", 10), ("deadline", 45), ("idle read", 11)]
-)
-def test_a_rebalance_waits_for_a_manual_commit(
-    ending: str, seconds: float, caplog: pytest.LogCaptureFixture
+@pytest.mark.parametrize("ending", ["ack", "deadline"])
+def test_a_rebalance_waits_for_the_acks_of_manual_mode(
+    ending: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    async def poll_for(consumer: Any, seconds: float) -> None:
-        for _ in range(round(seconds * 2)):
-            await within(0.5, consumer.poll())
-
     async def test(client: Client, nodes: Nodes) -> None:
         group = Group(nodes)
-        group.offsets[0] = 0
         consumer = await group.join(client, 3, commit_interval=None)
-        await consumer.poll(3)
+        records = await consumer.poll(3)
         group.assign()
-        await poll_for(consumer, seconds - 1)
+        await within(44, consumer.poll())
         assert consumer.positions()
-        if ending == "commit":
-            await consumer.commit()
-        await (within(2, consumer.poll()) if ending == "idle read" else poll_for(consumer, 2))
+        if ending == "ack":
+            consumer.ack(records)
+        await asyncio.sleep(0.01 if ending == "ack" else 2)
         assert not consumer.positions()
-        assert group.offsets == {0: 3 if ending == "commit" else 0}
-        assert ("has moved before its messages" in caplog.text) == (ending != "commit")
-        assert ("was delayed by messages" in caplog.text) == (ending == "deadline")
+        assert group.offsets == ({0: 3} if ending == "ack" else {})
+        assert ("has moved before its messages" in caplog.text) == (ending == "deadline")
 
     simulate(test)
 
 
-def test_a_poll_that_times_out_after_a_second_ends_the_wait_for_a_commit() -> None:
+@pytest.mark.parametrize("acks", [False, True])
+def test_a_revoke_callback_replaces_the_wait_for_earlier_reads(acks: bool) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
+        def on_revoked(_: object) -> None:
+            if acks:
+                consumer.ack(records)
+
         group = Group(nodes)
-        group.offsets[0] = 0
-        consumer = await group.join(client, 3, commit_interval=None)
-        await consumer.poll(3)
-        await within(1, consumer.poll())  # it was idle before the rebalance, so it doesn't count
-        group.assign()
-        await within(0.5, consumer.poll())
-        assert consumer.positions()
-        for _ in range(3):
-            await within(1, consumer.poll())
-        assert not consumer.positions()
-
-    simulate(test)
-
-
-@pytest.mark.parametrize("reason", ["never commits", "callback"])
-def test_a_rebalance_does_not_wait_for_a_commit_that_may_never_come(reason: str) -> None:
-    async def test(client: Client, nodes: Nodes) -> None:
-        group, on_revoked = Group(nodes), (lambda _: None) if reason == "callback" else None
-        group.offsets |= {0: 0} if on_revoked else {}
         consumer = await group.join(client, 3, commit_interval=None, on_revoked=on_revoked)
-        await consumer.poll(3)
+        records = await consumer.poll(3)
         group.assign()
         await within(0.5, consumer.poll())
-        assert group.stable
-        await consumer.commit()  # an earlier poll's messages don't make it fail
+        assert (group.stable, group.offsets) == (True, {0: 3} if acks else {})
+        await consumer.commit()  # a moved partition's messages don't make it fail
+
+    simulate(test)
+
+
+def test_a_commit_after_the_empty_read_of_a_closed_consumer_acks_nothing() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        consumer = await group.join(client, 3)
+        await consumer.poll(3)
+        await consumer.close()
+        assert await consumer.poll() == []
+        with pytest.raises(Unfinished):
+            await consumer.commit()
+        assert group.offsets == {0: 0}
 
     simulate(test)
 
@@ -217,19 +208,5 @@ def test_a_start_at_the_latest_message_is_stored(
         await (await group.join(client, 0, **options, **given)).close()
         assert group.offsets == ({0: 0} if given.get("commit_start", True) else {})
         assert not caplog.messages
-
-    simulate(test)
-
-
-@pytest.mark.parametrize("stored", [{}, {0: 0}])
-def test_a_stored_start_does_not_make_a_rebalance_wait(stored: dict[int, int]) -> None:
-    async def test(client: Client, nodes: Nodes) -> None:
-        group = Group(nodes)
-        group.offsets |= stored
-        consumer = await group.join(client, 3, start="latest", commit_interval=None)
-        await consumer.poll(3)
-        group.assign()
-        await within(0.5, consumer.poll())
-        assert group.stable
 
     simulate(test)

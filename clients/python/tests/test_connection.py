@@ -3,8 +3,12 @@
 import asyncio
 from unittest.mock import Mock
 
+import pytest
+
+import pulsemq
 from pulsemq._connection import Connection, _frame
 from pulsemq._protocol.ping import PingRequest, PingResponse
+from pulsemq.testing import Broker
 
 
 async def test_each_frame_is_handled_as_soon_as_it_is_complete() -> None:
@@ -30,3 +34,22 @@ async def test_on_done_runs_at_once_after_a_response_and_later_after_a_failure()
     assert on_done.call_count == 1
     await asyncio.sleep(0)
     assert on_done.call_count == 4
+
+
+@pytest.mark.parametrize(("version", "accepted"), [("0.8.1", False), ("0.9.0", True)])
+async def test_an_old_broker_is_refused(
+    shared_broker: Broker, monkeypatch: pytest.MonkeyPatch, version: str, accepted: bool
+) -> None:
+    greet = Connection.greet
+
+    async def greet_with_version(live: Connection, name: str) -> None:
+        await greet(live, name)
+        live.hello.broker_version = version
+
+    monkeypatch.setattr(Connection, "greet", greet_with_version)
+    async with asyncio.timeout(60):
+        if accepted:
+            await (await pulsemq.connect(shared_broker.address)).close()
+        else:
+            with pytest.raises(pulsemq.Refused, match=r"0\.8\.1; upgrade it to 0\.9"):
+                await pulsemq.connect(shared_broker.address)

@@ -115,21 +115,20 @@ async def test_a_groups_own_dead_letter_topic(client: pulsemq.Client, queue: str
         assert not await worker._has_dead_letter_topic(queue)
 
 
-@pytest.mark.parametrize("code", [Code.NOT_ALLOWED, Code.UNKNOWN_COMMAND])
 async def test_a_failed_lookup_of_the_groups_dead_letter_topic(
-    client: pulsemq.Client, queue: str, code: int
+    client: pulsemq.Client, queue: str
 ) -> None:
-    """The group may have turned the topic's setting off, unless the broker is too old for that."""
+    """The group may have turned the topic's setting off."""
     ask = Connection.ask
 
     def refuse(self: Connection, request: Any, *rest: Any, **options: Any) -> Any:
         if isinstance(request, DescribeQueueConfigRequest):
-            raise pulsemq.Refused.of(code, "injected")
+            raise pulsemq.Refused.of(Code.NOT_ALLOWED, "injected")
         return ask(self, request, *rest, **options)
 
     async with client.queue_consumer(queue, queue) as worker:
         with patch.object(Connection, "ask", refuse):
-            assert await worker._has_dead_letter_topic(queue) == (code == Code.UNKNOWN_COMMAND)
+            assert not await worker._has_dead_letter_topic(queue)
 
 
 async def test_find_job(client: pulsemq.Client, queue: str) -> None:

@@ -25,14 +25,17 @@ def flags(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
 
 
 @pytest.mark.parametrize("batches", [False, True])
-def test_only_the_automatic_ack_of_a_blocking_loop_is_deferrable(
+def test_only_the_background_ack_of_a_blocking_loop_is_deferrable(
     shared_broker: Broker, topic: str, flags: list[bool], batches: bool
 ) -> None:
     with pulsemq.sync.connect(shared_broker.address) as client:
         client.producer(topic).send_batch([1, 2])
         worker = client.queue_consumer(topic, topic, prefetch=1, ack_timeout=600)
-        loop = (jobs[0] for jobs in worker.batches(1)) if batches else iter(worker)
-        next(loop)
+        loop = iter(worker)
+        if batches:
+            worker.ack_batch([next(loop)], wait=False)
+        else:
+            next(loop).ack(wait=False)
         worker.ack_batch([next(loop)])
         assert flags == [True, False]
 
@@ -42,7 +45,8 @@ async def test_a_closing_worker_does_not_defer_its_last_ack(
 ) -> None:
     await client.producer(topic).send_batch([1])
     worker = client.queue_consumer(topic, topic, ack_timeout=600)
-    async for _ in worker:
+    async for job in worker:
         worker._begin_closing(30)
+        job.ack(wait=False)
     await worker.close()
     assert flags == [False]

@@ -91,8 +91,9 @@ async def test_a_job_that_closes_its_worker_is_acked_without_a_warning(
     if how == "handler":
         await worker.handle(lambda _: worker.close(0.1))
     else:
-        async for _ in worker.batches(2) if how == "batches" else worker:
+        async for taken in worker.batches(2) if how == "batches" else worker:
             await worker.close(0.1)
+            worker.ack_batch(taken if isinstance(taken, list) else [taken], wait=False)
     await client.close()
     await asyncio.sleep(0.1)  # an unconfirmed ack would now fail
     assert caplog.messages == []
@@ -159,7 +160,7 @@ def test_a_password_that_stays_wrong_ends_a_consumer(kind: str) -> None:
     simulate(test)
 
 
-@pytest.mark.parametrize("reason", ["disabled", "old broker", "function", "background"])
+@pytest.mark.parametrize("reason", ["disabled", "no reason", "function", "background"])
 def test_other_rejections_stay_temporary(reason: str, caplog: pytest.LogCaptureFixture) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         Group(nodes)

@@ -81,16 +81,11 @@ def test_a_worker_warns_of_an_outage(
     assert any(worker.poll(0.05) or "retrying topic 'down'" in caplog.text for _ in range(1200))
 
 
-async def test_late_acks_and_sends_are_logged(
+async def test_a_late_send_is_logged(
     client: pulsemq.Client, topic: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    for value in "ab":
-        await client.producer().send(topic, value)
-    async with client.group_consumer(topic, topic) as group:
-        first, _ = await anext(group), await anext(group)
-        async with client.transaction() as tx:
-            tx.ack(first, group)
-    assert "commit_interval=None" in caplog.text
+    async with client.transaction() as tx:
+        pass
     with pytest.raises(pulsemq.Closed):
         await tx.send(topic, "late")
     assert "after its transaction ended" in caplog.text

@@ -26,6 +26,11 @@ async def fill(client: pulsemq.Client, first: int, after: int) -> None:
             await producer.submit("orders", str(i), partition=i % 4)
 
 
+async def read_and_ack(consumer: pulsemq.GroupConsumer) -> pulsemq.Record:
+    consumer.ack(record := await anext(consumer))
+    return record
+
+
 class Log:
     """What applications have seen, and whom it wakes."""
 
@@ -69,6 +74,7 @@ class Member:
     async def run(self) -> None:
         async for record in self.consumer:
             self.log.seen.append(int(record.value or b""))
+            self.consumer.ack(record)
             self.log.changed.set()
 
     async def until_owned(self, count: int) -> None:
@@ -106,7 +112,10 @@ async def test_resumes_at_its_position(client: pulsemq.Client) -> None:
     seen = []
     for committed in (False, True, False):
         async with client.group_consumer("billing", "orders") as consumer, asyncio.timeout(LONG):
-            seen += [int((await anext(consumer)).value or b"") for _ in range(3)]
+            for count in (1, 2, 3):
+                seen.append(int((record := await anext(consumer)).value or b""))
+                if count < 3:
+                    consumer.ack(record)
             if committed:
                 await consumer.commit()
     assert seen == [0, 1, 2, 2, 3, 4, 5, 6, 7]
@@ -122,9 +131,9 @@ async def test_seek(client: pulsemq.Client) -> None:
 
     consumer = client.group_consumer("billing", "orders", on_assigned=skip)
     async with consumer, asyncio.timeout(LONG):
-        assert (await anext(consumer)).value == b"38"
+        assert (await read_and_ack(consumer)).value == b"38"
         await consumer.seek("orders", 1, 8)
-        assert [(await anext(consumer)).value for _ in range(2)] == [b"33", b"37"]
+        assert [(await read_and_ack(consumer)).value for _ in range(2)] == [b"33", b"37"]
 
 
 async def test_stuck_application_leaves(client: pulsemq.Client) -> None:

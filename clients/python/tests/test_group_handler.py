@@ -268,9 +268,7 @@ def test_a_handler_may_commit_seek_and_close_but_not_read() -> None:
                 await consumer.close()
 
         await consumer.handle(handler)
-        assert (stored, group.offsets) == ([(0, 0), (1, 1), (3, 3)], {0: 3})
-        await consumer.commit()
-        assert group.offsets == {0: 4}
+        assert (stored, group.offsets) == ([(0, 0), (1, 1), (3, 3)], {0: 4})
 
     simulate(test)
 

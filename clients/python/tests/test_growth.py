@@ -90,7 +90,6 @@ def count_objects() -> int:
 def test_growth(prepare: Callable[[Client], Operation]) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         Logs(nodes, 1)
-        nodes.features.append("attributes")
         operation = prepare(client)
         await operation()
         few, many = await measure(operation, 50, nodes), await measure(operation, 500, nodes)

@@ -68,7 +68,7 @@ def serve_group(nodes: Nodes, partitions: int = 1) -> None:
         LeaseRequest: lambda *_: SimpleNamespace(errors=[]),
         SettleRequest: lambda *_: SimpleNamespace(ranges=items),
     }
-    fetched = SimpleNamespace(batches=one_record())
+    fetched = SimpleNamespace(batches=one_record(), high_watermark=2)
     nodes.handlers[FetchRequest] = lambda _, r: None if r.offset else fetched
 
 

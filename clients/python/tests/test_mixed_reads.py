@@ -1,19 +1,21 @@
 """Polls, loops and handlers that take turns on one group consumer."""
 
+import asyncio
+
 import pytest
 from scripted_group import Group
 from simulation import Nodes, simulate
 
 import pulsemq.sync
-from pulsemq import Client, GroupConsumer, Record
+from pulsemq import Client, GroupConsumer, Record, Unfinished
 from pulsemq.testing import Broker
 
 READS = ["poll", "break", "raise", "handle"]
 
 
-def next_offset(first: str, second: str) -> int:
-    """A new loop repeats what was read last. Only a poll finishes the message of an exited loop."""
-    return int((first, second) == ("poll", "handle") or (second == "poll" and first != "handle"))
+def is_unfinished(first: str, second: str) -> bool:
+    """Only a handler's failure or a new loop gives a message back without an error."""
+    return first == "poll" or (second == "poll" and first != "handle")
 
 
 def fail(record: Record) -> None:
@@ -21,7 +23,7 @@ def fail(record: Record) -> None:
 
 
 async def read(consumer: GroupConsumer, how: str) -> int:
-    """Read one message, and return its offset. Loops and handlers don't finish it."""
+    """Read one message, and return its offset. Nothing finishes it."""
     if how == "poll":
         return (await consumer.poll(1))[0].offset
     try:
@@ -53,51 +55,46 @@ def read_blocking(consumer: pulsemq.sync.GroupConsumer, how: str) -> int:
 
 @pytest.mark.parametrize("second", READS)
 @pytest.mark.parametrize("first", READS)
-async def test_only_an_unfinished_message_is_repeated(
-    client: Client, topic: str, first: str, second: str
-) -> None:
-    await client.producer().send_batch(topic, ["v"] * 4)
-    finished = next_offset(first, second)
-    async with client.group_consumer(topic, topic) as consumer:
-        assert [await read(consumer, first), await read(consumer, second)] == [0, finished]
-    assert (await anext(client.group_consumer(topic, topic))).offset == finished
-
-
-@pytest.mark.parametrize("second", READS)
-@pytest.mark.parametrize("first", READS)
-def test_only_an_unfinished_message_is_repeated_when_blocking(
-    shared_broker: Broker, topic: str, first: str, second: str
-) -> None:
-    with pulsemq.sync.connect(shared_broker.address) as client:
-        client.producer().send_all(topic, [(None, "v")] * 4)
-        finished = next_offset(first, second)
-        with client.group_consumer(topic, topic) as consumer:
-            assert [read_blocking(consumer, how) for how in (first, second)] == [0, finished]
-        assert next(client.group_consumer(topic, topic)).offset == finished
-
-
-def test_a_loop_that_also_polls_repeats_its_unfinished_message() -> None:
+def test_an_unacked_message_is_repeated(first: str, second: str) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
-        consumer = await Group(nodes).join(client, 6)
-        async for record in consumer:
-            if record.offset == 2:
-                break
-            assert await read(consumer, "poll") == 1
-        assert await read(consumer, "break") == 2
+        group = Group(nodes)
+        async with await group.join(client, 4) as consumer:
+            assert await read(consumer, first) == 0
+            if is_unfinished(first, second):
+                with pytest.raises(Unfinished):
+                    await read(consumer, second)
+            assert await read(consumer, second) == 0
+        assert group.offsets == {0: 0}
 
     simulate(test)
 
 
-@pytest.mark.parametrize("commits", [False, True])
-def test_a_loop_repeats_a_poll_with_a_warning_unless_it_was_committed(
-    caplog: pytest.LogCaptureFixture, *, commits: bool
+@pytest.mark.parametrize("second", READS)
+@pytest.mark.parametrize("first", READS)
+def test_an_unacked_message_is_repeated_when_blocking(
+    shared_broker: Broker, topic: str, first: str, second: str
 ) -> None:
+    with pulsemq.sync.connect(shared_broker.address) as client:
+        client.producer().send_all(topic, [(None, "v")] * 4)
+        with client.group_consumer(topic, topic) as consumer:
+            assert read_blocking(consumer, first) == 0
+            if is_unfinished(first, second):
+                with pytest.raises(Unfinished):
+                    read_blocking(consumer, second)
+            assert read_blocking(consumer, second) == 0
+        assert next(client.group_consumer(topic, topic)).offset == 0
+
+
+def test_two_tasks_cannot_read_from_one_group_consumer() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
-        consumer = await Group(nodes).join(client, 6)
-        assert await read(consumer, "poll") == 0
-        if commits:
-            await consumer.commit()
-        assert await read(consumer, "break") == int(commits)
-        assert ("call commit() before the loop" in caplog.text) != commits
+        group = Group(nodes)
+        consumer = await group.join(client, 0)
+        first = asyncio.create_task(consumer.poll())
+        await asyncio.sleep(1)
+        with pytest.raises(pulsemq.Error, match="one group consumer for each"):
+            await consumer.poll()
+        first.cancel()
+        group.logs.append(0)
+        assert len(await consumer.poll()) == 1
 
     simulate(test)

@@ -58,22 +58,17 @@ def test_a_poll_returns_the_records_before_an_unreadable_batch() -> None:
     simulate(test)
 
 
-@pytest.mark.parametrize(("seconds", "second_poll"), [(0, 500), (0.02, 1500), (10, 500)])
-def test_polls_with_a_limit_grow_if_that_helps_and_fits_the_poll_interval(
+@pytest.mark.parametrize(("seconds", "second_poll"), [(0, 500), (0.02, 1000), (9.99, 500)])
+def test_polls_with_a_limit_reach_it_if_that_helps_and_fits_the_poll_interval(
     seconds: float, second_poll: int
 ) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
-        serve_group(nodes)
-        logs, consumer = Logs(nodes, 1), client.group_consumer("g", "t", poll_interval=20)
-        await consumer.begin()
-        await asyncio.sleep(0.1)
-        for _ in range(2000):
-            logs.append(0, b"v")
-        assert len(await consumer.poll(8192)) == 500
+        consumer = await Group(nodes).join(client, 3000, poll_interval=20)
+        consumer.ack(first := await consumer.poll(1000))
         await asyncio.sleep(seconds)
-        assert len(await consumer.poll(8192)) == second_poll
+        assert (len(first), len(await consumer.poll(1000))) == (1000, second_poll)
         await consumer.close()
-        assert commits(nodes) == {0: 500}
+        assert commits(nodes) == {0: 1000}
 
     simulate(test)
 
@@ -81,11 +76,12 @@ def test_polls_with_a_limit_grow_if_that_helps_and_fits_the_poll_interval(
 @pytest.mark.parametrize(
     ("each", "fixed", "poll_interval", "sizes"),
     [
-        (0, 0, 300, [1, 4, 16, 64, 256, 500, 500]),
-        (0.199, 0, 300, [1, 4, 16, 50, 50, 50]),
-        (0.199, 0, 20, [1, 4, 16, 25, 25]),
-        (0, 40, 300, [1, 2, 4, 8, 16]),
-        (40, 0, 300, [1, 2, 1, 1, 1]),
+        (0, 0, 300, [100, 400, 500, 500]),
+        (0.0199, 0, 300, [100, 400, 502, 502]),
+        (0.0199, 0, 20, [100, 251, 251]),
+        (0, 15, 300, [100, 200, 400, 800]),
+        (0.199, 0, 300, [100, 200, 100, 100]),
+        (1.99, 0, 300, [100, 37, 37]),
     ],
 )
 def test_polls_without_a_limit_start_small_and_fit_a_rebalance_and_a_shutdown(
@@ -96,25 +92,17 @@ def test_polls_without_a_limit_start_small_and_fit_a_rebalance_and_a_shutdown(
         consumer = await group.join(client, 2000, poll_interval=poll_interval)
         polled = []
         for _ in sizes:
-            polled.append(len(await consumer.poll()))
+            polled.append(len(records := await consumer.poll()))
             await asyncio.sleep(fixed + each * polled[-1])
+            consumer.ack(records)
         assert polled == sizes
 
     simulate(test)
 
 
-def test_polls_without_a_limit_shrink_when_the_application_slows_down() -> None:
-    async def test(client: Client, nodes: Nodes) -> None:
-        group = Group(nodes)
-        consumer = await group.join(client, 1, poll_interval=20)
-        for size, seconds in [(4**n, 0.02) for n in range(6)] + [(1024, 8)]:
-            assert len(await consumer.poll()) == size
-            for _ in range(min(4 * size, 1024)):
-                group.logs.append(0, b"v")
-            await asyncio.sleep(seconds)
-        assert len(await consumer.poll()) == pytest.approx(1024 * 5 / 8, abs=1)
-
-    simulate(test)
+async def test_the_first_poll_splits_a_stored_batch(client: Client, topic: str) -> None:
+    await client.producer().send_batch(topic, ["v"] * 300)
+    assert len(await client.group_consumer(topic, topic).poll()) == 100
 
 
 @both_modes
@@ -198,7 +186,7 @@ async def test_a_pause_in_the_middle_of_a_batch_skips_nothing(client: Client, to
     assert [offset for _, offset in seen] == [n // 2 for n in range(60)]
 
 
-@pytest.mark.parametrize("how", ["automatic", "commit", "transaction"])
+@pytest.mark.parametrize("how", ["ack", "commit", "transaction"])
 def test_a_gap_is_committed_with_the_record_before_it(how: str) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         serve_group(nodes)
@@ -214,7 +202,10 @@ def test_a_gap_is_committed_with_the_record_before_it(how: str) -> None:
             stage(staged := set[StagedOffset](), consumer, record)
             assert staged.pop().offset == 3
         else:
-            await (consumer.commit() if how == "commit" else consumer.poll())
+            if how == "commit":
+                await consumer.commit()
+            else:
+                consumer.ack(record)
             await asyncio.sleep(2)
             assert commits(nodes) == {0: 3}
 
@@ -234,16 +225,13 @@ def test_a_private_queue_reads_past_expired_messages() -> None:
 
 
 @pytest.mark.parametrize(
-    ("evidence", "wanted"), [("none", {}), ("commit", {0: 1, 1: 0}), ("offset", {0: 0})]
+    ("evidence", "wanted"), [("none", {}), ("commit", {0: 1, 1: 0}), ("ack", {0: 1, 1: 0})]
 )
 def test_without_commit_start_only_a_group_that_commits_stores_its_start(
     evidence: str, wanted: dict[int, int]
 ) -> None:
-    def fetch_offsets(_: int, request: FetchOffsetsRequest) -> object:
-        committed = 0 if evidence == "offset" and request.items[0].partition == 1 else -1
-        return SimpleNamespace(
-            items=[SimpleNamespace(error=OK, committed=committed, last_epoch=-1)]
-        )
+    def fetch_offsets(*_: object) -> object:
+        return SimpleNamespace(items=[SimpleNamespace(error=OK, committed=-1, last_epoch=-1)])
 
     async def test(client: Client, nodes: Nodes) -> None:
         serve_group(nodes, 2)
@@ -252,8 +240,10 @@ def test_without_commit_start_only_a_group_that_commits_stores_its_start(
         async with client.group_consumer(
             "g", "t", start="latest", commit_interval=None, commit_start=False
         ) as group:
-            await group.poll()
+            records = await group.poll()
             await asyncio.sleep(2)
+            if evidence == "ack":
+                group.ack(records)
             if evidence == "commit":
                 await group.commit()
         assert commits(nodes) == wanted
@@ -295,45 +285,5 @@ def test_a_suspended_member_returns_no_buffered_records() -> None:
         await asyncio.sleep(0.1)
         nodes._clock.now += 31
         assert (await anext(consumer)).offset == 0  # it has rejoined
-
-    simulate(test)
-
-
-@pytest.mark.parametrize(
-    ("stored", "reads", "warns"),
-    [
-        (50, [None], True),
-        (50, [None, None], True),
-        (1, [None], False),
-        (5, [None, None], False),
-        (50, [10], False),
-        (50, [None, "loop"], False),
-        (50, ["loop"], False),
-        (50, ["handler"], False),
-        (50, [None, "slow", None, "slow", None], False),  # the time limits these polls
-    ],
-)
-def test_a_group_that_closes_before_its_polls_have_grown_warns(
-    stored: int, reads: list[Any], warns: bool, caplog: pytest.LogCaptureFixture
-) -> None:
-    async def test(client: Client, nodes: Nodes) -> None:
-        serve_group(nodes)
-        logs, consumer = Logs(nodes, 1), client.group_consumer("g", "t")
-        await consumer.begin()
-        await asyncio.sleep(1)
-        for _ in range(stored):
-            logs.append(0, b"v")
-        await asyncio.sleep(1)
-        for how in reads:
-            if how == "loop":
-                await anext(consumer)
-            elif how == "handler":
-                await consumer.handle_batches(lambda _: consumer.close())
-            elif how == "slow":
-                await asyncio.sleep(8)
-            else:
-                await consumer.poll(how)
-        await consumer.close()
-        assert caplog.text.count("poll(most=500)") == warns
 
     simulate(test)

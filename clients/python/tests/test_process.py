@@ -51,6 +51,7 @@ signal.signal(signal.SIGTERM, lambda *_: worker.close(3600))
 for job in worker:
     signal.raise_signal(signal.SIGTERM)
     print("finished")
+    job.ack(wait=False)
 """
     assert script(shared_broker, topic, body) == "finished\n"
     assert (await client.admin.describe_queue(topic))[topic, 0].low_offset == 1

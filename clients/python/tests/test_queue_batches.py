@@ -42,6 +42,7 @@ async def test_loop_acks_jobs_of_several_partitions(client: pulsemq.Client, topi
             if len(seen) == 900:
                 await worker.ack_batch(jobs)
                 break
+            worker.ack_batch(jobs, wait=False)
             jobs.clear()
     assert sorted(seen) == list(range(900))
     assert [p.low_offset for p in (await client.admin.describe_queue(topic)).values()] == [300] * 3
@@ -143,8 +144,9 @@ async def test_invalid_batch_size(client: pulsemq.Client, topic: str, size: Any)
 
 def test_blocking_loop(blocking: pulsemq.sync.Client) -> None:
     with blocking.queue_consumer("jobs", "jobs") as worker:
-        for _ in worker.batches(8):
+        for jobs in worker.batches(8):
             worker.close()
+            worker.ack_batch(jobs, wait=False)
     assert blocking.admin.describe_queue("jobs")["jobs", 0].low_offset == 8
     with blocking.queue_consumer("jobs", "jobs") as worker:
         for jobs in worker.batches(8):

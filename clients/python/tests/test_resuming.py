@@ -192,7 +192,6 @@ def test_a_stopped_partition_keeps_renewing_its_running_job() -> None:
 def test_a_requester_reads_replies_again_after_an_error() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         logs, requester = Logs(nodes, 1), client.requester("t")
-        nodes.features.append("attributes")
         with refusing(nodes, Code.NOT_ALLOWED, FetchRequest), pytest.raises(PartitionError):
             await requester.request("questions", "v")
         with pytest.raises(TimeoutError, match="no reply"):

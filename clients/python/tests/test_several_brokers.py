@@ -24,7 +24,7 @@ def deliver(nodes: Nodes, node: int, attempt: int) -> None:
 @pytest.mark.parametrize("write_ms", [1, 800])
 def test_a_turn_waits_for_a_slow_broker_but_not_for_a_retry(write_ms: int) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
-        nodes.leaders, nodes.features = [1, 2], ["decline"]
+        nodes.leaders = [1, 2]
         serve_group(nodes, 2)
         nodes.delays[SettleRequest] = write_ms / 1000
         worker = client.queue_consumer("g", "t", concurrency=1)

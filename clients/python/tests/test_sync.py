@@ -50,12 +50,14 @@ def test_group_and_queue(broker: Broker) -> None:
             group.seek("jobs", 0, 1)
 
         with client.group_consumer("g", "jobs", on_assigned=skip) as group:
-            assert [next(group).value for _ in range(2)] == [b"1", b"2"]
+            group.ack(first := next(group))
+            assert [first.value, next(group).value] == [b"1", b"2"]
         assert client.admin.group_offsets("g") == {("jobs", 0): (2, 1)}
         with client.queue_consumer("q", "jobs") as queue:
             for message in queue:
                 if message.value == b"2":
                     break
+                message.ack(wait=False)
             again = queue.poll(60)
             assert again
             assert (again.value, again.attempt) == (b"2", 2)
@@ -79,8 +81,12 @@ def test_record_is_redelivered_after_a_break_from_the_loop(broker: Broker) -> No
         client.admin.create_topic("left", 1)
         client.producer().send_all("left", [(None, "v")] * 6)
         group = client.group_consumer("left", "left")
-        assert [r.offset for r in islice(group, 2)] == [0, 1]
-        assert [r.offset for r in islice(group, 2)] == [1, 2]
+        for first in (0, 1):
+            for record in group:
+                if record.offset > first:
+                    break
+                assert record.offset == first
+                group.ack(record)
         group.commit()
         assert [r.offset for r in islice(group, 1)] == [3]
 
@@ -106,4 +112,5 @@ def test_close_releases_the_job_of_a_running_loop(broker: Broker) -> None:
                 closer = threading.Thread(target=worker.close, args=(0,))
                 closer.start()
                 closer.join()
+                job.ack(wait=False)
         assert attempts == [1, 1]

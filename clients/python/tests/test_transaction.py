@@ -82,7 +82,7 @@ async def test_job_is_nacked_after_its_loop_moved_on(client: pulsemq.Client, top
     async def process() -> None:
         async with client.transaction() as tx:
             tx.ack(await anext(jobs))
-            await anext(jobs)
+            (await anext(jobs)).ack(wait=False)
             raise KeyError
 
     with pytest.raises(KeyError):

@@ -38,7 +38,6 @@ class Logs:
         self.credit = self.downloads = 0
         nodes.on_tell = self.add_credit
         nodes.leaders = [1] * partitions
-        nodes.features.append("many-subscriptions")
         start = SimpleNamespace(error=OK, offset=0)
         nodes.handlers |= {
             ListOffsetsRequest: lambda *_: SimpleNamespace(items=[start, start]),
@@ -221,18 +220,6 @@ def test_too_many_subscriptions_is_retried_with_a_backoff() -> None:
     simulate(test)
 
 
-def test_an_older_broker_gets_long_polls() -> None:
-    async def test(client: Client, nodes: Nodes) -> None:
-        Logs(nodes, 2)
-        nodes.features.clear()
-        await client.consumer("t").begin()
-        await asyncio.sleep(0.1)
-        assert {sent.request.max_wait_ms for sent in nodes.sent(FetchRequest)} == {500}
-        assert nodes.sent(SubscribeRequest) == []
-
-    simulate(test)
-
-
 def test_a_group_commits_in_one_request_and_refreshes_its_metadata() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         serve_group(nodes, 200)
@@ -240,7 +227,7 @@ def test_a_group_commits_in_one_request_and_refreshes_its_metadata() -> None:
         for partition in range(200):
             logs.append(partition)
         for _ in range(200):
-            await consumer.poll()
+            consumer.ack(await consumer.poll())
         await consumer.commit()
         await asyncio.sleep(5.5)
         logs.append(7)

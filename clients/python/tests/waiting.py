@@ -1,8 +1,11 @@
-"""Waiting for a state, in the Kombu and Celery tests."""
+"""Waiting for a state."""
 
+import asyncio
 import time
 from collections.abc import Callable
 from typing import Any
+
+import pulsemq
 
 WAIT = 60
 
@@ -12,6 +15,14 @@ def eventually(condition: Callable[[], object], what: str) -> None:
     while not condition():
         assert time.monotonic() < deadline, f"expected {what}"
         time.sleep(0.02)
+
+
+async def wait_for_commit(client: pulsemq.Client, topic: str, offset: int) -> None:
+    """Wait for the group that is named after a topic. A transaction's offset appears late."""
+    deadline = time.monotonic() + WAIT
+    while (await client.admin.group_offsets(topic))[topic, 0].committed != offset:
+        assert time.monotonic() < deadline, f"expected a commit of offset {offset}"
+        await asyncio.sleep(0.02)
 
 
 def assert_lease_is_renewed(describe: Callable[[], Any], lease_seconds: float) -> None:

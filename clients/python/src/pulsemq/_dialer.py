@@ -188,7 +188,7 @@ class Dialer:
                 log.warning("%s; lost the connection to this broker", _describe(e, peer))
             if isinstance(e, Refused) and e.code == Code.UNAUTHENTICATED:
                 raise self.rejections.note(e) from None
-            if isinstance(e, Error) and self.closed:
+            if isinstance(e, Error) and (self.closed or e.code == Code.UNSUPPORTED_VERSION):
                 raise
             raise Unreachable(_describe(e, peer)) from e
         self.rejections.reset()
@@ -210,7 +210,8 @@ class Dialer:
         try:
             await live.greet(s.name)
             if re.match(r"v?0\.[0-8]\b", version := live.hello.broker_version):
-                raise Unreachable(f"the broker runs release {version}; upgrade it to 0.9 or later")
+                text = f"the broker runs release {version}; upgrade it to 0.9 or later"
+                raise Refused.of(Code.UNSUPPORTED_VERSION, text)
             if any(c.hello.cluster_id != live.hello.cluster_id for c in self.connections()):
                 raise Unreachable(f"the broker belongs to another cluster, {live.hello.cluster_id}")
             if live.hello.mechanisms and s.credentials:

@@ -5,6 +5,7 @@ import inspect
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from dataclasses import dataclass, field
 from functools import wraps
 from typing import Any
 
@@ -20,14 +21,32 @@ _ENDED = Result("", 0, None, "")
 _SENDS_MIN = 64
 
 
+@dataclass(slots=True)
+class _Coroutines:
+    """The state of a call's send coroutines, which other tasks may run."""
+
+    unstarted: set[Outcome] = field(default_factory=set)
+    failed: list[asyncio.Task[Any]] = field(default_factory=list)  # tasks that ran only a send
+
+    def failure(self) -> Exception | None:
+        if self.unstarted:
+            return RuntimeError("the handler called send without awaiting it, so nothing was sent")
+        for task in self.failed:
+            if task.cancelled():
+                return Error("a send that the handler had started was canceled")
+            unretrieved = getattr(task, "_log_traceback", True)  # there is no public way to ask
+            if unretrieved and isinstance(error := task.exception(), Exception):
+                return error
+        return None
+
+
 class HandlerCall:
     """One call of a handler. Defaults in the class keep a call without sends cheap."""
 
     returned = False  # later sends belong to nobody
     sends: list[tuple[Outcome, range]] | None = None
     _prune_at = _SENDS_MIN
-    _unstarted: frozenset[Outcome] = frozenset()  # for send coroutines that have not started
-    _failed_tasks: tuple[asyncio.Task[Any], ...] = ()  # each is a send and nothing else
+    _coroutines: _Coroutines | None = None
 
     def add(self, outcome: Outcome, indexes: range) -> None:
         if not (sends := self.sends):
@@ -55,46 +74,42 @@ class HandlerCall:
         """Add a send before it starts, because a new task may start after the handler's return."""
 
         async def run() -> T:
-            self._unstarted -= {placeholder}
+            coroutines.unstarted.remove(placeholder)
             try:
                 return await send()
             except BaseException as e:
                 task = asyncio.current_task()
                 is_task = task and getattr(task.get_coro(), "cr_code", None) is code
                 if task and is_task and (self.returned or isinstance(e, Exception)):
-                    self._failed_tasks += (task,)
+                    coroutines.failed.append(task)
                 raise
             finally:
                 placeholder.set(_ONE, _ENDED)
 
         self.add(placeholder := Outcome(), _ONE)
-        self._unstarted |= {placeholder}
+        coroutines = self._coroutines = self._coroutines or _Coroutines()
+        coroutines.unstarted.add(placeholder)
         code = run.__code__  # if run referred to itself, only the cycle collector could free it
         return run()
 
     def pending(self) -> Outcome | None:
         """Return a batch with a send that has not ended."""
+        unstarted = self._coroutines.unstarted if self._coroutines else ()
         for outcome, indexes in reversed(self.sends or ()):
-            if not outcome.has_all(indexes) and outcome not in self._unstarted:
+            if not outcome.has_all(indexes) and outcome not in unstarted:
                 return outcome
         return None
 
     def in_doubt(self) -> bool:
         """Return whether failure may return an error."""
-        if self._unstarted or self._failed_tasks:
+        if self._coroutines and (self._coroutines.unstarted or self._coroutines.failed):
             return True
         return any(outcome.has_errors for outcome, _ in self.sends or ())
 
     def failure(self) -> Exception | None:
         """Return the first error that the application has not received."""
-        if self._unstarted:
-            return RuntimeError("the handler called send without awaiting it, so nothing was sent")
-        for task in self._failed_tasks:
-            if task.cancelled():
-                return Error("a send that the handler had started was canceled")
-            unretrieved = getattr(task, "_log_traceback", True)  # there is no public way to ask
-            if unretrieved and isinstance(error := task.exception(), Exception):
-                return error
+        if self._coroutines and (error := self._coroutines.failure()) is not None:
+            return error
         errors = (outcome.unreceived(indexes) for outcome, indexes in self.sends or ())
         return next((e for e in errors if e is not None), None)
 

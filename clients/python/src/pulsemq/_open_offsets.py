@@ -32,6 +32,10 @@ class OpenOffsets:
     def __bool__(self) -> bool:
         return bool(self.runs)
 
+    def __contains__(self, offset: int) -> bool:
+        index = bisect_right(self.runs, offset, key=_next_of)
+        return index < len(self.runs) and self.runs[index].base <= offset
+
     def add(self, records: list[Record], epoch: int, opened: float) -> None:
         """Open the messages of a read. They must come after all open messages."""
         base, end = records[0].offset, records[-1].offset + 1
@@ -54,8 +58,8 @@ class OpenOffsets:
 
     def reopen(self, offset: int, opened: float) -> None:
         """Open a message again, at any offset."""
-        index = bisect_right(self.runs, offset, key=_next_of)
-        if index == len(self.runs) or offset < self.runs[index].base:
+        if offset not in self:
+            index = bisect_right(self.runs, offset, key=_next_of)
             self.runs.insert(index, Run(offset, offset + 1, -1, opened))
 
     def close(self, base: int, end: int) -> None:

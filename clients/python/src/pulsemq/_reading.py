@@ -88,8 +88,8 @@ class Reading(Closing):
         This raises the same errors as a loop over the consumer. A poll may stop at 500 records if
         larger ones would not be faster, or could outlast a group's poll_interval.
 
-        Without most, a poll returns up to 8192 records. A group's polls then start with 100 records,
-        and grow to 10 seconds of work, or half of rebalance_timeout if that is less.
+        Without most, a poll returns up to 8192 records. A group's polls then start with 100, and
+        grow to 10 seconds of work, or half of rebalance_timeout if that is less.
         """
         return await self._poll(most, yielding=True)
 

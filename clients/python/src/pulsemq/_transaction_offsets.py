@@ -105,6 +105,8 @@ def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) ->
     retried = acks.open and acks.open.offset > acks.failed
     if p.awaits_retry() and record.offset > acks.failed and not retried:
         raise rejection("the transaction for an earlier record was aborted; poll again")
+    if record.offset not in p.open and not (acks.open and record.offset in acks.open.acked):
+        raise rejection("it was already acked, so an abort could not redeliver it")
     if not acks.open:
         acks.open = StagedOffset(consumer, p)
         staged.add(acks.open)

@@ -347,6 +347,8 @@ class QueueConsumer(Closing):
     async def _handle[Work: (QueueMessage, list[QueueMessage])](
         self, take: Callable[[], Awaitable[Work | None]], handler: Callable[[Work], object]
     ) -> None:
+        failed = False
+
         async def work() -> None:
             task = asyncio.current_task()
             while not failed:
@@ -366,7 +368,6 @@ class QueueConsumer(Closing):
                     self._running.pop(task, None)
             await self._confirm_after_close(task)
 
-        failed = False
         workers = [spawn(work()) for _ in range(self._concurrency)]
         self._handlers.update(workers)
         try:
