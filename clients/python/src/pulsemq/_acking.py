@@ -17,7 +17,8 @@ from pulsemq.interceptor import notify_received
 from pulsemq.options import ConsumerOptions
 from pulsemq.record import Record
 
-_ADD_ACK = "Add consumer.ack(record) after your work, or use consumer.handle()"
+_ADD_ACK = "Add consumer.ack(record) after you process or skip it, or use consumer.handle()"
+_USE_MANUAL_MODE = ". To ack later, as with threads, pass commit_interval=None"
 
 
 class Acking(Reading):
@@ -26,6 +27,9 @@ class Acking(Reading):
     Only the event loop changes the open messages. Other threads append their acks to a queue, which
     is emptied by every read and commit, so an ack needs no lock and no thread switch.
     """
+
+    # A loop uses these for each message. Slots are faster than a dictionary of this size.
+    __slots__ = ("_acks", "_looped", "_run", "_wake")
 
     def __init__(self, cluster: Cluster, group: str, options: ConsumerOptions) -> None:
         super().__init__(cluster, group, options)
@@ -108,10 +112,10 @@ class Acking(Reading):
         ):
             return await self._read_one()
         acks.popleft()
-        run, self._looped = self._run, (record := p.records.pop())
-        self._last_base = run.base = offset = record.offset
+        self._looped = record = p.records.pop()
+        run = self._run
+        run.base = offset = record.offset
         p.position = run.next = offset + 1
-        run.epoch = p.records_epoch
         if self._interceptors:
             notify_received(self._interceptors, record, self._group)
         return record
@@ -174,7 +178,8 @@ class Acking(Reading):
 
     def _unfinished(self, partitions: list[Partition], when: str) -> Unfinished:
         """Give back the open messages of these partitions, and return the first one's error."""
-        error = Unfinished(*key_of(partitions[0]), partitions[0].processed, when, _ADD_ACK)
+        advice = _ADD_ACK if self._manual else _ADD_ACK + _USE_MANUAL_MODE
+        error = Unfinished(*key_of(partitions[0]), partitions[0].processed, when, advice)
         for p in partitions:
             self._give_back(p)
         return error

@@ -104,7 +104,8 @@ class HandlerCall:
         """Return whether failure may return an error."""
         if self._coroutines and (self._coroutines.unstarted or self._coroutines.failed):
             return True
-        return any(outcome.has_errors for outcome, _ in self.sends or ())
+        sends = self.sends or ()
+        return sends[0][0].has_errors if len(sends) == 1 else any(o.has_errors for o, _ in sends)
 
     def failure(self) -> Exception | None:
         """Return the first error that the application has not received."""

@@ -134,7 +134,11 @@ class HandlerLoop:
     async def _call(self, p: Partition, task: asyncio.Task[Any]) -> None:
         consumer = self._consumer
         epoch = p.position_epoch
-        records = consumer._collect(p, self._batch_size)
+        if self._batch_size == 1 and len(p.records) > 1:  # this is much cheaper
+            records = [record := p.records.pop()]
+            p.position, p.position_epoch = record.offset + 1, p.records_epoch
+        else:
+            records = consumer._collect(p, self._batch_size)
         consumer._opened(p, records, epoch)
         count, succeeded = len(records), False
         offsets = range(records[0].offset, records[-1].offset + 1)

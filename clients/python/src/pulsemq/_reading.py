@@ -27,6 +27,8 @@ _POLL_MAX = 8192  # records, unless the application gives a limit
 class Reading(Closing):
     """Reads partitions that a subclass chooses, in begin and later."""
 
+    __slots__ = ("_at_hand", "_interceptors", "_turn_ends")  # a loop uses these for each message
+
     def __init__(self, cluster: Cluster, group: str | None, options: ConsumerOptions) -> None:
         cluster.check()
         self._cluster, self._group = cluster, group

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
+from copy import copy
 from typing import TYPE_CHECKING
 
 from pulsemq import _attributes, _batch
@@ -50,6 +51,16 @@ class Batch(_batch.Builder):
                 parts.append(Batch(self.outcome, index, self.opened))
                 parts[-1].add(*record, bytes_max)
         return parts
+
+
+def for_one_message(e: Error) -> Error:
+    """Reword the broker's advice to send smaller batches, which one message can't follow."""
+    if not isinstance(e, Refused) or e.code != Code.BATCH_TOO_LARGE:
+        return e
+    details = copy(e.details)
+    details.text = details.text.replace("the batch is", "the message with its overhead is")
+    details.text = details.text.replace("smaller batches", "a smaller message")
+    return Refused(details)
 
 
 class Sender:
@@ -291,7 +302,7 @@ class Sender:
             ):
                 self._halve(e)
             case _ if not e.retriable:
-                self._finish(head, e)
+                self._finish(head, for_one_message(e) if head.count == 1 else e)
                 self._cause = None
 
     def _renumber(self) -> None:

@@ -8,7 +8,7 @@ from pulsemq._cluster import Cluster, Place
 from pulsemq._protocol.produce import Acks, ProduceRequest, ProduceResponse
 from pulsemq._protocol.settle import SettledRange, Settlement, SettleRequest, SettleResponse
 from pulsemq._protocol.shared import TransactionRef
-from pulsemq._sender import DURABILITY, Batch
+from pulsemq._sender import DURABILITY, Batch, for_one_message
 from pulsemq._settler import RANGES_MAX
 from pulsemq.errors import Code, Error, Refused
 from pulsemq.queue_message import QueueMessage
@@ -52,8 +52,10 @@ class Destination:
                     raise
                 result = await retry(attempt, seconds)  # the topic may have been recreated
         except Refused as e:
-            if e.code != Code.BATCH_TOO_LARGE or batch.count == 1:
+            if e.code != Code.BATCH_TOO_LARGE:
                 raise
+            if batch.count == 1:
+                raise for_one_message(e) from None
             for half in batch.split(BATCH_BYTES_MAX, (batch.count + 1) // 2):
                 await self.write(half, ref)
         else:

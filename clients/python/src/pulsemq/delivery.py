@@ -77,6 +77,8 @@ class Outcome:
         """Return whether all of these messages have a result or an error."""
         if not self._parts:
             return False
+        if not (self.split or self.has_errors):
+            return True
         left = len(indexes)
         for part, _ in self._parts:
             left -= max(min(part.stop, indexes.stop) - max(part.start, indexes.start), 0)
