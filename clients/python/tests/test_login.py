@@ -15,6 +15,7 @@ from pulsemq._login import TOKEN_TIMEOUT, Scram, with_secret, with_token
 FRAMES = json.loads((VECTORS / "auth.json").read_text())["frames"]
 FIRST, CHALLENGE, FINAL, SIGNATURE = (bytes.fromhex(f["fields"]["data"]) for f in FRAMES[:4])
 SCRAM = Scram("user", "pencil", "rOprNGfwEbeRWgbNEkqO")
+HELLO = Mock(broker_version="0.10.0")
 NEVER = 3600  # a timeout that no test reaches
 
 
@@ -93,7 +94,7 @@ async def test_connect_names_a_token_function_that_outlasts_its_timeout(
         limit.reschedule(loop.time())
         return token
 
-    opened = AsyncMock(return_value=(None, Mock(greet=AsyncMock())))
+    opened = AsyncMock(return_value=(None, Mock(greet=AsyncMock(), hello=HELLO)))
     monkeypatch.setattr(loop, "create_connection", opened)
     monkeypatch.setattr("pulsemq._backoff.asyncio", Mock(timeout=lambda _: limit))
     with pytest.raises(pulsemq.Unreachable, match=f"^{TOKEN_TIMEOUT}$"):
@@ -105,7 +106,9 @@ async def test_a_token_function_that_failed_is_not_blamed_for_a_later_outage(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     loop, limit = asyncio.get_running_loop(), asyncio.timeout(None)
-    opened = AsyncMock(side_effect=[(None, Mock(greet=AsyncMock())), ConnectionRefusedError()])
+    opened = AsyncMock(
+        side_effect=[(None, Mock(greet=AsyncMock(), hello=HELLO)), ConnectionRefusedError()]
+    )
 
     async def wait(_: object, cause: Exception) -> None:
         if "connection refused" in str(cause):

@@ -23,7 +23,7 @@ async def test_paused_fetches_keep_their_order_and_are_not_scanned() -> None:
     admitted = []
 
     async def fetch(p: Any) -> None:
-        await buffer.begin_fetch(p, False)
+        await buffer.begin_fetch(p)
         admitted.append(p)
         buffer.end_fetch()
 

@@ -71,7 +71,9 @@ def test_close_counts_failures(broker: Broker) -> None:
         producer = client.producer()
         producer.send("small", "fits", headers={"kind": "text"})
         producer.submit("small", bytes(3000))
-        with pytest.raises(pulsemq.SendsFailed, match=r"1 message: BATCH_TOO_LARGE.*smaller message"):
+        with pytest.raises(
+            pulsemq.SendsFailed, match=r"1 message: BATCH_TOO_LARGE.*smaller message"
+        ):
             producer.close()
         assert next(client.consumer("small")).headers == (("kind", b"text"),)
 

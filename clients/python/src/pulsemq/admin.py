@@ -75,13 +75,13 @@ def _lag(p: FetchOffsetsResult) -> int | None:
 def _check_coverage(topics: Iterable[Topic], node: int, pages: list[Coverage | None]) -> None:
     """Raise a retriable error unless a node has reported exactly the partitions that it leads.
 
-    Otherwise a leader change could drop or repeat a partition. Node 0 checks only for leaders.
+    Otherwise a leader change could drop or repeat a partition.
     """
     known = [page for page in pages if page is not None]
     covered = {(bytes(t.topic_id), n) for page in known for t in page.topics for n in t.partitions}
     for topic in topics:
         for number, leader in enumerate(topic.leaders):
-            if not leader or (node and (leader == node) != ((topic.id, number) in covered)):
+            if not leader or (known and (leader == node) != ((topic.id, number) in covered)):
                 name = topic.places[number].topic
                 text = f"topic {name} partition {number} is unavailable, or its leader is changing"
                 raise Refused.of(Code.PARTITION_UNAVAILABLE, text)
