@@ -204,8 +204,15 @@ async def test_a_transaction_waits_for_the_sends_of_earlier_calls(
     await wait_for_commit(client, topic, 2)
 
 
+@pytest.mark.parametrize("own_client", [False, True])
 @pytest.mark.parametrize("batch", [False, True])
-def test_blocking_handlers(shared_broker: Broker, topic: str, batch: bool) -> None:
+def test_blocking_handlers(
+    shared_broker: Broker,
+    topic: str,
+    batch: bool,
+    own_client: bool,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def send(size: int) -> object:
         if batch:
             return producer.submit_batch(small, [bytes(size)])
@@ -216,9 +223,13 @@ def test_blocking_handlers(shared_broker: Broker, topic: str, batch: bool) -> No
         return send(3000 if job.attempt == 1 else 1)
 
     attempts, small = queue.SimpleQueue[int](), topic + ".small"
-    with pulsemq.sync.connect(shared_broker.address) as client:
+    monkeypatch.setenv("PYTHONASYNCIODEBUG", "1")  # it rejects calls from the wrong thread
+    with (
+        pulsemq.sync.connect(shared_broker.address) as client,
+        pulsemq.sync.connect(shared_broker.address) as other,
+    ):
         client.admin.create_topic(small, 1, config={"max.message.bytes": "2000"})
-        producer = client.producer()
+        producer = (other if own_client else client).producer()
         producer.send(topic, "v")
         with Worker(client, "q" + topic, topic, handler=handler):
             assert [attempts.get(timeout=WAIT) for _ in range(2)] == [1, 2]

@@ -3,7 +3,7 @@
 import asyncio
 import inspect
 from collections.abc import Callable, Coroutine, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import wraps
@@ -19,6 +19,9 @@ _ENDED = Result("", 0, None, "")
 
 # A long call forgets its successful sends when it has this many, or twice as many as remained.
 _SENDS_MIN = 64
+
+# A producer of another blocking client runs on another thread, so its results are polled.
+_POLL_SECONDS = 0.005
 
 
 @dataclass(slots=True)
@@ -49,6 +52,8 @@ class HandlerCall:
     _coroutines: _Coroutines | None = None
 
     def add(self, outcome: Outcome, indexes: range) -> None:
+        if outcome.loop is None:
+            outcome.loop = asyncio._get_running_loop()
         if not (sends := self.sends):
             self.sends = [(outcome, indexes)]
         elif sends[-1][0] is outcome and sends[-1][1].stop == indexes.start:
@@ -74,6 +79,7 @@ class HandlerCall:
         """Add a send before it starts, because a new task may start after the handler's return."""
 
         async def run() -> T:
+            placeholder.loop = asyncio.get_running_loop()
             coroutines.unstarted.remove(placeholder)
             try:
                 return await send()
@@ -117,9 +123,17 @@ class HandlerCall:
     def forget_sends(self) -> None:
         """Keep flush and close from reporting the failed sends of a call that has failed."""
         for outcome, indexes in self.sends or ():
-            outcome.received(indexes)
-            if not outcome.has_all(indexes):
-                outcome.callbacks += [(index, _ignore) for index in indexes]
+            if outcome.loop is asyncio.get_running_loop():
+                _forget(outcome, indexes)
+            elif outcome.loop:
+                with suppress(RuntimeError):  # that client has ended
+                    outcome.loop.call_soon_threadsafe(_forget, outcome, indexes)
+
+
+def _forget(outcome: Outcome, indexes: range) -> None:
+    outcome.received(indexes)
+    if not outcome.has_all(indexes):
+        outcome.callbacks += [(index, _ignore) for index in indexes]
 
 
 def _ignore(_: object) -> None:
@@ -163,14 +177,18 @@ class SendingCalls[C: HandlerCall]:
             self._ended(call, None)
 
     async def _wait(self, outcome: Outcome, parts: int) -> None:
-        await outcome.changed.until(lambda: len(outcome._parts) > parts)
+        if outcome.loop is asyncio.get_running_loop():
+            await outcome.changed.until(lambda: len(outcome._parts) > parts)
+        else:
+            await asyncio.sleep(_POLL_SECONDS)
         for call in self._waiting.pop(outcome):
             self.add(call)
 
     async def _decide(self, call: C) -> None:
         # New tasks start first, and the tasks and callbacks that wait for an error receive it.
-        await asyncio.sleep(0)
-        await asyncio.sleep(0)
+        local = all(o.loop is asyncio.get_running_loop() for o, _ in call.sends or ())
+        for _ in range(2):
+            await asyncio.sleep(0 if local else _POLL_SECONDS)
         if call.pending():
             self.add(call)
         else:

@@ -20,6 +20,7 @@ class Outcome:
     """The result of one batch. Its messages share it, because a future each would be too slow."""
 
     _failures: tuple[FailedMessages, ...] = ()
+    loop: asyncio.AbstractEventLoop | None = None  # its producer's, once a handler has sent to it
 
     def __init__(self) -> None:
         # By the index of their first record; there are several when the batch was split.
@@ -30,8 +31,8 @@ class Outcome:
         self.changed = Signal()
 
     def set(self, indexes: range, first: Result | Exception) -> None:
+        self.has_errors |= isinstance(first, Exception)  # first, because other threads read both
         self._parts.append((indexes, first))
-        self.has_errors |= isinstance(first, Exception)
         self.changed.notify()
         for index, callback in self.callbacks:
             if index in indexes and (result := self.get(index)):

@@ -14,7 +14,8 @@ from pulsemq._arguments import reject_generator, require_batch_size, require_fin
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._handle_timeout import HandleTimeout, Running
-from pulsemq._handler_call import HandlerCall, SendingCalls, current_call
+from pulsemq._handler_call import HandlerCall, current_call
+from pulsemq._job_sends import JobSends
 from pulsemq._leasing import LeasedPartition, Leasing, ack_unsettled, give_back
 from pulsemq._lost_leases import LostLeases
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
@@ -110,10 +111,7 @@ class QueueConsumer(Closing):
         self._closed_by_exception = False
         # The background acks of other threads. Every read and every tick sends them.
         self._acks: deque[QueueMessage] = deque()
-        # The handler calls that have returned, and wait for their sends.
-        self._sending: dict[HandlerCall, list[QueueMessage]] = {}
-        self._sending_jobs = 0
-        self._sends = SendingCalls(self._sends_ended)
+        self._sending = JobSends(self)
         self._granting = False
         self._refill_at = 0  # ask for more jobs when no more than this many are ready
         self._turn_ends = 0.0
@@ -372,14 +370,14 @@ class QueueConsumer(Closing):
         self._handlers.update(workers)
         try:
             await asyncio.gather(*workers)
-            await self._idle.until(lambda: not self._sending)
+            await self._sending.wait()
         except Error:
             failed = True
             for worker in workers:
                 if worker not in self._running:
                     worker.cancel()
             await asyncio.gather(*workers, return_exceptions=True)
-            await self._idle.until(lambda: not self._sending)
+            await self._sending.wait()
             self._handling_failed = True
             raise
         finally:
@@ -423,33 +421,12 @@ class QueueConsumer(Closing):
     def _returned(self, call: HandlerCall, jobs: list[QueueMessage]) -> None:
         """Ack the jobs of a successful call, as soon as its sends are stored."""
         if call.sends:
-            self._sending[call] = jobs
-            self._sending_jobs += len(jobs)
-            self._sends.add(call)
+            self._sending.add(call, jobs)
             self._grant_soon()
         elif len(jobs) == 1:
             jobs[0]._settle(Settlement.ACK, self._report, 0, "", True)
         else:
             self._ack(jobs)
-
-    def _sends_ended(self, call: HandlerCall, failure: Exception | None) -> None:
-        jobs = self._sending.pop(call, [])
-        self._sending_jobs -= len(jobs)
-        if failure is None:
-            self._ack(jobs)
-        elif jobs:
-            log.warning("a send of the handler of group %r failed: %s", self._group, failure)
-            self._forget_sends(call, jobs)
-            for job in jobs:
-                job._settle(Settlement.NACK, self._report, 0, reason_for(failure))
-        if self._ending and not self._sending:
-            self._idle.notify()
-
-    def _forget_sends(self, call: HandlerCall, jobs: list[QueueMessage]) -> None:
-        """Leave a failed call's sends to its retry. If there is none, flush must report them."""
-        self._apply_acks()
-        if not any(job.settled for job in jobs):
-            call.forget_sends()
 
     def _processing(self, jobs: list[QueueMessage]) -> AbstractContextManager[Any]:
         """Enter the interceptors' contexts for one call of a handler."""
@@ -467,7 +444,7 @@ class QueueConsumer(Closing):
     ) -> None:
         """Nack jobs, unless the group would then skip a job that it cannot decode."""
         reason = reason_for(error)
-        self._forget_sends(call, jobs)
+        self._sending.forget(call, jobs)
         for job in jobs:
             if job._transaction:  # one that outlasts the handler's call
                 job._transaction._decline(job)
@@ -554,7 +531,7 @@ class QueueConsumer(Closing):
         ahead = self._pace.prefetch()
         if self._batch_size > 1:  # the next batch fills while the handler runs
             ahead = max(ahead, self._batch_size)
-        ahead += min(self._sending_jobs, max(_SENDING_MAX, self._batch_size))
+        ahead += min(self._sending.jobs, max(_SENDING_MAX, self._batch_size))
         usual = self._prefetch or self._concurrency * self._batch_size + ahead
         if not (overdue := len(self._timeouts.overdue)):
             return usual
@@ -667,13 +644,6 @@ class QueueConsumer(Closing):
         self._ending = self._ending or spawn(self._end(monotonic() + timeout, release))
         return self._ending
 
-    def _release_sending(self) -> None:
-        for job in [job for jobs in self._sending.values() for job in jobs if not job.settled]:
-            self._lost_leases.add(job, "the worker was closed before the job's sends were stored")
-            job._settle(Settlement.RELEASE, self._report)
-        self._sending.clear()
-        self._idle.notify()
-
     def _release_running(self) -> None:
         running = [message for p in self._partitions for message in p.held]
         for message in running:
@@ -703,7 +673,7 @@ class QueueConsumer(Closing):
         worked = self._idle.until(lambda: not any(p.held for p in self._partitions))
         await within(deadline - monotonic(), worked)
         self._apply_acks()
-        self._release_sending()
+        self._sending.release()
         if release:
             self._release_running()
         else:
