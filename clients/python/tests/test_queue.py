@@ -136,3 +136,10 @@ async def test_close_counts_the_attempt_of_a_polled_job(client: pulsemq.Client, 
         assert job
         assert job.attempt == attempt
         await worker.close(0)
+
+
+async def test_a_queue_group_seeks_only_in_its_topics(client: pulsemq.Client, topic: str) -> None:
+    await client.admin.create_queue(group := topic + ".queue", 2)
+    await client.admin.seek_group(group, group, {1: 0})
+    with pytest.raises(pulsemq.Refused, match=r"INVALID_REQUEST.*does not consume"):
+        await client.admin.seek_group(group, topic, {0: 0})

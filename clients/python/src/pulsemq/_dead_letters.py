@@ -125,7 +125,7 @@ async def _origin(admin: Admin, record: Record) -> tuple[str, int | None, int]:
         raise Refused.of(Code.INVALID_REQUEST, text)
     partition = int(number) if int(number) < len(found.partitions) else None
     try:
-        check = partial(_require_group, admin._cluster, group, topic, partition or 0)
+        check = partial(require_group, admin._cluster, group, topic, partition or 0)
         await retry(check, admin._cluster.settings.request_timeout)
     except Refused as e:
         if e.code == Code.UNKNOWN_GROUP:
@@ -137,7 +137,7 @@ async def _origin(admin: Admin, record: Record) -> tuple[str, int | None, int]:
     return topic, partition, int(time)
 
 
-async def _require_group(cluster: Cluster, group: str, topic: str, number: int) -> None:
+async def require_group(cluster: Cluster, group: str, topic: str, number: int) -> None:
     response = await cluster.ask_partition(
         topic,
         number,

@@ -39,6 +39,7 @@ from pulsemq._protocol.fetch_offsets import (
     FetchOffsetsResponse,
     FetchOffsetsResult,
 )
+from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.list_groups import ListedGroup, ListGroupsRequest, ListGroupsResponse
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
 from pulsemq._protocol.ping import PingRequest, PingResponse
@@ -416,9 +417,11 @@ class Admin:
     ) -> None:
         """Reset a group's committed offsets, by partition.
 
-        The group must have no members unless force is true, which removes them first.
+        The group must have no members unless force is true, which removes them first. A queue
+        group must already consume the topic.
         """
-        first = (await self._places(topic))[0]
+        first = (places := await self._places(topic))[0]
+        await self._require_seekable(group, sorted(places, key=lambda p: p.number not in offsets))
         ask = partial(self._cluster.ask_coordinator, group, FenceGroupRequest(group, force))
         fence = await self._retry(lambda: ask(FenceGroupResponse))  # twice does no harm
 
@@ -430,6 +433,26 @@ class Admin:
 
         for number, offset in offsets.items():
             await self._resend(partial(commit, number, offset))
+
+    async def _require_seekable(self, group: str, places: list[Place]) -> None:
+        """An offset doesn't attach a queue group, so retention could delete its jobs."""
+        try:
+            if (await self.describe_group(group)).kind != GroupKind.QUEUE:
+                return
+        except Refused as e:
+            if e.code != Code.UNKNOWN_GROUP:
+                raise
+            return
+        for topic, _, number in places:
+            try:
+                check = partial(_dead_letters.require_group, self._cluster, group, topic, number)
+                await self._retry(check)
+                return
+            except Refused as e:
+                if e.code not in (Code.UNKNOWN_GROUP, Code.GROUP_KIND_MISMATCH):
+                    raise
+        text = f"queue group {group!r} does not consume topic {places[0].topic!r}"
+        raise Refused.of(Code.INVALID_REQUEST, f"{text}; add it first with create_queue")
 
     async def delete_group(self, group: str) -> None:
         """Delete a group and its committed offsets. The group must have no members."""
