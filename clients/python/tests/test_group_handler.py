@@ -268,7 +268,36 @@ def test_a_handler_may_commit_seek_and_close_but_not_read() -> None:
                 await consumer.close()
 
         await consumer.handle(handler)
-        assert (stored, group.offsets) == ([(0, 0), (1, 1), (3, 3)], {0: 4})
+        assert (stored, group.offsets) == ([(0, 0), (1, 1), (3, 3)], {0: 3})
+        await consumer.commit()
+        assert group.offsets == {0: 4}
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("ending", ["close", "rebalance"])
+@pytest.mark.parametrize(("call", "stored"), [(None, 0), ("commit", 1), ("ack", 3)])
+def test_a_handler_in_manual_mode_commits_nothing_by_returning(
+    ending: str, call: str | None, stored: int
+) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        async def handler(record: Record) -> None:
+            if call == "ack":
+                consumer.ack(record)
+            elif call == "commit" and record.offset == 1:
+                await consumer.commit()
+
+        group = Group(nodes)
+        consumer = await group.join(client, 3, commit_interval=None)
+        handling = asyncio.create_task(consumer.handle(handler))
+        await asyncio.sleep(5)
+        assert group.offsets.get(0, 0) == stored
+        if ending == "rebalance":
+            group.assign()
+            await asyncio.sleep(5)
+        await consumer.close()
+        await handling
+        assert group.offsets.get(0, 0) == stored
 
     simulate(test)
 

@@ -226,6 +226,10 @@ class HandlerLoop:
             self._consumer._apply_acks()
             self._consumer._give_back(p, call.offsets.start)
         elif not (p.acks.rewind and p.awaits_retry()):  # else its transaction has aborted
+            if self._consumer._manual:
+                self._consumer._apply_acks()
+                unacked = p.open.first(call.offsets.start)
+                p.needs_commit_call |= unacked is not None and unacked[0] in call.offsets
             p.open.close(call.offsets.start, call.offsets.stop)
 
 

@@ -58,6 +58,7 @@ class Partition:
     paused: bool = False
     held: bool = False  # by the group, which is about to read it or to give it up
     surrendered: bool = False  # it was lost, or a revoke callback may have discarded its records
+    needs_commit_call: bool = False  # in manual mode, a handler may only have collected its records
     moves: int = 0  # how often the position was set
     refetches: int = 0
     recovery: Recovery = field(init=False)  # of its task

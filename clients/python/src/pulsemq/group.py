@@ -141,7 +141,6 @@ class GroupConsumer(HandingOver):
         self._at_hand = self._reader = self._polled = None
         if (unacked := self._with_open_messages()) and not self._closed:
             raise self._unfinished(unacked, "before the handler loop started")
-        self._begin_acking()
         self._poll_limit.polling(monotonic())
         self._asked.notify()
         self._handler_loop = HandlerLoop(self, handler, batch_size, interruptible=interruptible)
@@ -224,7 +223,9 @@ class GroupConsumer(HandingOver):
         late = [q for q in self._closed_with.values() if q.uncommitted_before(q.processed)]
         pending = list(dict.fromkeys(self._uncommitted() + [q for q in late if not q.surrendered]))
         blocked = [key_of(q) for q in pending if q.acks.blocked]
-        for error in await self._commit_all(pending):
+        for q in pending:
+            q.needs_commit_call &= q.acks.blocked
+        for error in await self._commit_all(pending, explicit=True):
             raise error
         for topic, number in blocked:
             raise Refused.of(

@@ -153,7 +153,7 @@ class GroupOptions(ConsumerOptions, MemberOptions, total=False):
     """The interval between commits of the acked messages. Default: 1.
 
     None selects manual mode, which allows a read while earlier messages are unacked. Acks are then
-    committed every second.
+    committed every second, but a handler's unacked messages only by commit.
     """
     commit_start: bool
     """Whether a new group stores its start immediately, even in manual mode. Default: True.
