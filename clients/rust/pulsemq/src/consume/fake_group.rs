@@ -32,6 +32,7 @@ pub struct State {
     pub is_member: bool,
     assignment: GroupAssignment,
     applied: i64,
+    subscription: Option<Call>,
 }
 
 #[derive(Clone, Default)]
@@ -81,7 +82,9 @@ impl FakeGroup {
 
     async fn serve(self, call: Call) {
         if call.is::<FetchRequest>() {
-            return self.fetch(call).await;
+            return self.fetch(call);
+        } else if call.is::<SubscribeRequest>() {
+            return self.subscribe(call);
         } else if call.is::<HeartbeatRequest>() {
             self.0.lock().applied = call.request::<HeartbeatRequest>().applied;
             sleep(MOMENT).await;
@@ -119,7 +122,28 @@ impl FakeGroup {
         }
     }
 
-    async fn fetch(&self, call: Call) {
+    /// Pushes no records. A partition that gets some is told to fetch again.
+    fn subscribe(&self, call: Call) {
+        let request: SubscribeRequest = call.request();
+        call.respond(&SubscribeResponse::default());
+        if request.credit_bytes > 0 {
+            self.0.lock().subscription = Some(call);
+        }
+        for SubscribePartition { partition, offset, cookie, .. } in request.add {
+            let broker = self.0.clone();
+            tokio::spawn(async move {
+                while broker.lock().records <= offset {
+                    sleep(MOMENT).await;
+                }
+                let error =
+                    Some(Failure { code: Code::PARTITION_UNAVAILABLE, ..Default::default() });
+                let push = DeliverPush { partition, cookie, error, ..Default::default() };
+                broker.lock().subscription.as_ref().unwrap().respond(&push);
+            });
+        }
+    }
+
+    fn fetch(&self, call: Call) {
         if let Some(code) = self.0.lock().fetch_error.take() {
             return call.reject(code);
         }
@@ -129,9 +153,6 @@ impl FakeGroup {
             let offsets = Some(OffsetRange { earliest, latest: offsets.end });
             let code = Code::OFFSET_OUT_OF_RANGE;
             return call.fail(&Failure { code, offsets, ..Default::default() });
-        }
-        if offsets.is_empty() {
-            sleep(MOMENT).await;
         }
         let batches = offsets.flat_map(|offset| batch(offset, &Message::new("t", "v"))).collect();
         call.respond(&FetchResponse { batches, ..Default::default() });

@@ -1,7 +1,6 @@
 //! Reading one partition ahead, by FETCH or SUBSCRIBE: "Reading" in `docs/protocol/behaviour.md`.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::Instant;
@@ -18,12 +17,9 @@ use crate::net::{Connection, Place, Role};
 use crate::outage::Outage;
 use crate::protocol::{Failure, FetchOffsetsItem, FetchOffsetsRequest, FetchRequest};
 use crate::records::Batch;
-use crate::waiting::{Backoff, Guard, Watched, millis};
+use crate::waiting::{Backoff, Guard, Watched};
 use crate::{Code, Error, ErrorKind, Reset, Result, Start};
 
-/// Fetches wait only at brokers that allow too few subscriptions.
-const FETCH_WAIT: Duration = Duration::from_millis(500);
-const FETCH_WAIT_SHARED: Duration = Duration::from_millis(25); // where partitions wait their turn
 const REFETCHES_MAX: u32 = 3;
 
 /// Smaller frames are copied, because each could keep a much larger read buffer alive.
@@ -183,20 +179,15 @@ impl Fetcher<'_> {
 
     /// Fetches once. If the partition has then caught up, it waits in the subscription.
     async fn fetch(&mut self, live: Arc<Connection>) -> Result<()> {
-        let (room, subscribes) = (&self.shared.room, live.supports("many-subscriptions"));
+        let room = &self.shared.room;
         self.partition(|p| p.fetching = true)?;
         if room.blocks_fetches() {
             self.state()?.notify(); // a waiting poll takes space from paused partitions
         }
-        let reserved = room.reserve(subscribes).await;
+        let reserved = room.reserve().await;
         if self.backlog.lock().paused {
             return Ok(());
         }
-        let wait = match subscribes {
-            true => Duration::ZERO,
-            false if room.is_full() => FETCH_WAIT_SHARED,
-            false => FETCH_WAIT,
-        };
         let (topic_id, partition) = self.place.key();
         let request = FetchRequest {
             topic_id,
@@ -205,11 +196,10 @@ impl Fetcher<'_> {
             offset: self.next.offset,
             last_epoch: self.next.epoch,
             min_bytes: 1,
-            max_wait_ms: millis(wait),
             max_bytes: self.shared.options.fetch_bytes,
             ..Default::default()
         };
-        let frames = live.long_poll(&request, wait).all_frames().await?;
+        let frames = live.ask(&request).all_frames().await?;
         let empty = frames.iter().all(|frame| frame.batches.is_empty());
         let end = frames.last().map_or(0, |frame| frame.high_watermark);
         for frame in frames {
@@ -218,7 +208,7 @@ impl Fetcher<'_> {
             }
         }
         drop(reserved);
-        if subscribes && (empty || self.next.offset >= end) {
+        if empty || self.next.offset >= end {
             self.partition(|p| p.fetching = false)?;
             return self.receive_pushes(live).await;
         }

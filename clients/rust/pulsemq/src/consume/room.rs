@@ -56,13 +56,13 @@ impl Room {
         Ok(Self { usage, line: Default::default(), buffer_bytes, fetch_bytes })
     }
 
-    /// Waits for a fetch's turn. If pushes are expected, fetches leave half of the buffer for them.
-    pub async fn reserve(&self, expect_pushes: bool) -> Reservation<'_> {
-        let reserved_max = if expect_pushes { self.buffer_bytes / 2 } else { self.buffer_bytes };
+    /// Waits for a fetch's turn. Fetches leave half of the buffer for them.
+    pub async fn reserve(&self) -> Reservation<'_> {
+        let reserved_max = self.buffer_bytes / 2;
         let _turn = self.line.lock().await;
         let reserved = self.usage.wait(|usage| {
             let mut size = self.response_bytes(usage);
-            if expect_pushes && usage.batch_bytes.is_none() {
+            if usage.batch_bytes.is_none() {
                 size = size.max(UNKNOWN_BATCH_BYTES.min(reserved_max));
             }
             let has_slot = usage.fetches == 0
@@ -83,12 +83,6 @@ impl Room {
 
     fn free(&self, usage: &Usage) -> usize {
         self.buffer_bytes.saturating_sub(usage.used + usage.reserved)
-    }
-
-    /// Returns whether another fetch would have to wait.
-    pub fn is_full(&self) -> bool {
-        let usage = self.usage.lock();
-        usage.fetches == FETCHES_MAX || self.free(&usage) < self.response_bytes(&usage)
     }
 
     /// Returns whether the buffered data alone leaves no space for a fetch.

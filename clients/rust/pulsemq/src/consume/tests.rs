@@ -23,7 +23,6 @@ struct Waiting {
 
 async fn open(partitions: usize, options: ConsumerOptions) -> (Fake, Consumer) {
     let (fake, cluster) = Fake::start(partitions).await;
-    fake.0.lock().features.push("many-subscriptions".into());
     (fake, Consumer::open(&cluster, &["t"], options, false).await.unwrap())
 }
 
@@ -189,17 +188,6 @@ async fn a_rejected_subscription_is_retried_with_a_growing_backoff() {
         }
     }
     assert!(began.elapsed() > SECOND);
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_older_broker_is_long_polled() {
-    let (fake, cluster) = Fake::start(1).await;
-    let _consumer = Consumer::open(&cluster, &["t"], Default::default(), false).await.unwrap();
-    for _ in 0..3 {
-        let fetch = fake.next::<FetchRequest>().await;
-        assert_eq!(fetch.request::<FetchRequest>().max_wait_ms, 500);
-        fetch.respond(&FetchResponse::default());
-    }
 }
 
 /// Returns a group member that has fetched this many records from offset 0.

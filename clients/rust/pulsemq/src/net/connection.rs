@@ -88,14 +88,18 @@ pub struct Answer<R> {
     kind: PhantomData<fn() -> R>,
 }
 
-impl<R: Structure> Answer<R> {
-    /// Of a request that is not sent.
-    pub fn refused(why: Error) -> Self {
-        let (answer, frames) = oneshot::channel();
-        _ = answer.send(Err(why));
-        Self { id: 0, frames, kind: PhantomData }
+/// Fails for a broker before 0.9. One that requires authentication reports its release only then.
+pub(super) fn check_release(release: &str) -> Result<()> {
+    let numbers = release.trim_start_matches('v').strip_prefix("0.");
+    let minor = numbers.and_then(|rest| rest.split('.').next()?.parse::<u32>().ok());
+    if minor.is_some_and(|minor| minor < 9) {
+        let text = format!("the broker runs release {release}; upgrade it to 0.9 or later");
+        return Err(ErrorKind::Invalid.because(text));
     }
+    Ok(())
+}
 
+impl<R: Structure> Answer<R> {
     /// For FETCH, which may be answered by several.
     pub async fn all_frames(self) -> Result<Vec<R>> {
         self.frames.await.map_err(runtime_gone)??.into_iter().map(decode).collect()
@@ -177,18 +181,13 @@ impl Connection {
             ..Default::default()
         };
         let hello = self.ask(&request).await?;
-        crate::error::require(
-            self.hello.get_or_init(|| hello).magic == MAGIC,
-            "the server is not a PulseMQ broker",
-        )
+        let HelloResponse { magic, broker_version, .. } = self.hello.get_or_init(|| hello);
+        crate::error::require(*magic == MAGIC, "the server is not a PulseMQ broker")?;
+        check_release(broker_version)
     }
 
     pub fn hello(&self) -> &HelloResponse {
         self.hello.get().expect("the dialer hands out greeted connections")
-    }
-
-    pub fn supports(&self, feature: &str) -> bool {
-        self.hello().features.iter().any(|listed| listed == feature)
     }
 
     pub fn ask<R: Request>(&self, request: &R) -> Answer<R::Response> {

@@ -57,8 +57,8 @@ pub struct State {
     pub silent: Vec<u32>,
     /// The ports that lead to another node.
     pub routes: HashMap<u32, u32>,
-    /// The features that HELLO lists.
-    pub features: Vec<String>,
+    /// The release that HELLO reports.
+    pub release: String,
     /// The requests that the test has not taken yet.
     pub calls: Vec<Call>,
     /// The failure timeout that METADATA reports.
@@ -82,7 +82,6 @@ impl Fake {
         let fake = Self::default();
         let partition = MetadataPartition { leader: 1, leader_epoch: 1, ..Default::default() };
         fake.0.lock().partitions = vec![partition; partitions];
-        fake.0.lock().features.push("attributes".into());
         let cluster = Cluster::new(vec![("fake".into(), 1)], options);
         _ = cluster.dialer.fake.set(fake.clone());
         cluster.topic("t").await.unwrap();
@@ -150,9 +149,7 @@ impl Fake {
         match call.command {
             _ if self.0.lock().silent.contains(&call.node) => {}
             _ if self.0.lock().down.contains(&call.node) => call.reject(Code::SHUTTING_DOWN),
-            HelloRequest::COMMAND => {
-                call.respond(&hello(call.node, self.0.lock().features.clone()))
-            }
+            HelloRequest::COMMAND => call.respond(&hello(call.node, self.0.lock().release.clone())),
             MetadataRequest::COMMAND => call.respond(&self.metadata(call.request())),
             PingRequest::COMMAND => {
                 self.0.lock().pings += 1;
@@ -199,11 +196,11 @@ pub fn batch(offset: i64, message: &crate::Message<'_>) -> Bytes {
     [&offset.to_be_bytes(), &built[8..]].concat().into()
 }
 
-fn hello(node_id: u32, features: Vec<String>) -> HelloResponse {
+fn hello(node_id: u32, broker_version: String) -> HelloResponse {
     HelloResponse {
         magic: MAGIC,
         node_id,
-        features,
+        broker_version,
         limits: Limits {
             frame_bytes_max: 1 << 20,
             batch_bytes_max: 1 << 20,

@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
 use super::Connection;
+use super::connection::check_release;
 use crate::protocol::AuthRequest;
 use crate::{Code, ConnectOptions, Error, ErrorKind, Result};
 
@@ -68,7 +69,8 @@ impl Login {
         renewal_timeout: Duration,
     ) -> Result<()> {
         let step = |mechanism: &str, data: String| {
-            live.ask(&AuthRequest { mechanism: mechanism.into(), data: data.into() })
+            let answer = live.ask(&AuthRequest { mechanism: mechanism.into(), data: data.into() });
+            async { answer.await.and_then(|r| check_release(&r.broker_version).map(|()| r)) }
         };
         let refuse = |why| ErrorKind::Refused(Code::UNAUTHENTICATED).because(why);
         let (name, secret) = match &self.0 {
@@ -173,7 +175,9 @@ async fn present_token(
         mechanism: "BEARER".into(),
         data: get_token(provide.clone(), limit).await?.into(),
     };
-    Ok(Duration::from_millis(live.ask(&request).await?.lifetime_ms))
+    let response = live.ask(&request).await?;
+    check_release(&response.broker_version)?;
+    Ok(Duration::from_millis(response.lifetime_ms))
 }
 
 /// Presents a new token at 80% of each lifetime, until the broker rejects one.

@@ -271,3 +271,19 @@ async fn a_token_is_not_sent_unencrypted_to_an_advertised_host() {
     assert!(e.to_string().starts_with("the token would be sent to fake unencrypted"), "{e}");
     assert_eq!(began.elapsed(), Duration::ZERO, "the error must not be retried");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_broker_before_0_9_is_rejected() {
+    for (release, accepted) in
+        [("0.8.2", false), ("v0.3.0", false), ("0.9.0", true), ("0.10.0", true)]
+    {
+        let fake = Fake::default();
+        fake.0.lock().release = release.into();
+        let cluster = super::Cluster::new(vec![("fake".into(), 1)], Default::default());
+        _ = cluster.dialer.fake.set(fake);
+        match cluster.topic("t").await {
+            Ok(_) => assert!(accepted, "{release}"),
+            Err(e) => assert!(!accepted && e.to_string().contains("upgrade it to 0.9"), "{e}"),
+        }
+    }
+}

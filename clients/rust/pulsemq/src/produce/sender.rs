@@ -83,11 +83,6 @@ fn retriable(e: Error) -> Error {
     }
 }
 
-fn too_old() -> Error {
-    ErrorKind::Refused(Code::UNSUPPORTED_VERSION)
-        .because("this broker does not support IDs, delays, TTLs or priorities: upgrade it")
-}
-
 impl Sender<'_> {
     async fn run(&mut self) {
         let buffer = &self.shared.buffer;
@@ -159,9 +154,7 @@ impl Sender<'_> {
                     batch,
                     ..Default::default()
                 };
-                let unknown = records.has_attributes && !live.supports("attributes");
-                let answer = if unknown { Answer::refused(too_old()) } else { live.ask(&request) };
-                self.flight.push_back((id, answer));
+                self.flight.push_back((id, live.ask(&request)));
             } else if let Next::Wait(limit) = next
                 && let Some((id, answer)) = self.flight.front_mut()
             {

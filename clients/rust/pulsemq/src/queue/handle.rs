@@ -18,7 +18,7 @@ use super::leases::TICK;
 use super::message::{REASON_BYTES_MAX, cut};
 use super::{JobError, QueueConsumer, QueueMessage, Scopes};
 use crate::protocol::Settlement;
-use crate::{Admin, Code, Deserializer, Error, Record, Result};
+use crate::{Admin, Deserializer, Error, Record, Result};
 
 /// How long a job waits for a worker that can decode it.
 const UNDECODABLE_SNOOZE: Duration = Duration::from_secs(60);
@@ -261,7 +261,6 @@ async fn fail_undecodable(job: impl Borrow<QueueMessage>, error: Error) {
 async fn has_dead_letter_topic(admin: &Admin, group: &str, topic: &str) -> bool {
     let own = match admin.queue_config(group).await {
         Ok(mut settings) => settings.remove("dead.letter.topic"),
-        Err(e) if e.code() == Code::UNKNOWN_COMMAND => None, // an older broker
         Err(_) => return false,
     };
     if let Some(own) = own.filter(|own| own != "@topic" && own != topic) {

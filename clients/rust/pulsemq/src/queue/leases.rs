@@ -320,7 +320,7 @@ impl Leases {
         let concurrency = options.concurrency as usize;
         let mut shared_room = None;
         let slow = self.pace.prefetch(options.concurrency) == 0;
-        if wanted <= concurrency && slow && self.can_share_credit() {
+        if wanted <= concurrency && slow && self.leases_from_several_brokers() {
             let held: usize = self.active.iter().map(|id| self.partitions[id].held.len()).sum();
             // A full worker that still polls wants more jobs than its concurrency.
             if held < concurrency {
@@ -359,12 +359,8 @@ impl Leases {
         }
     }
 
-    /// Returns whether the worker leases from several brokers, and may decline the jobs of all.
-    fn can_share_credit(&self) -> bool {
-        let firsts = self.attached.values().filter_map(|ids| self.partitions.get(ids.first()?));
-        let mut hellos = firsts.filter_map(|p| p.subscription.as_ref()).map(|s| s.live.hello());
-        hellos.clone().count() > 1
-            && hellos.all(|hello| hello.features.iter().any(|name| name == "decline"))
+    fn leases_from_several_brokers(&self) -> bool {
+        self.attached.values().filter(|ids| !ids.is_empty()).count() > 1
     }
 
     /// Declines the newest waiting jobs, unless they are likely to start soon.

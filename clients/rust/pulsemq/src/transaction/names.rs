@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::net::{Cluster, Connection, Role};
-use crate::protocol::{EndTransactionRequest, InitTransactionRequest, Message, TransactionRef};
+use crate::protocol::{EndTransactionRequest, InitTransactionRequest, TransactionRef};
 use crate::records::partition_for;
 use crate::waiting::{Watched, random, retry};
 use crate::{Code, ErrorKind, Result};
@@ -145,14 +145,13 @@ impl Name {
 async fn register(cluster: &Cluster, timeout_ms: u32) -> Result<Registration> {
     let name = format!("{:016x}{:016x}", random(), random());
     let request = InitTransactionRequest { name: name.clone(), timeout_ms, ..Default::default() };
-    let (given, live) = with_coordinator(cluster, &name, |live| async move {
-        if live.hello().commands.iter().all(|c| c.command != InitTransactionRequest::COMMAND) {
-            let text = "the broker does not support transactions; upgrade it to 0.3 or later";
-            return Err(ErrorKind::Refused(Code::UNKNOWN_COMMAND).because(text));
-        }
-        Ok((live.ask(&request).await?, live))
-    })
-    .await?;
+    let (given, live) =
+        with_coordinator(
+            cluster,
+            &name,
+            |live| async move { Ok((live.ask(&request).await?, live)) },
+        )
+        .await?;
     let (producer_id, producer_epoch) = (given.producer_id, given.producer_epoch);
     let reference = TransactionRef { name, producer_id, producer_epoch, ..Default::default() };
     Ok(Registration { reference, timeout_ms, live, used: Instant::now() })
