@@ -1,4 +1,4 @@
-//! A group that collects a batch with `timeout_at`, writes it and commits it, until SIGTERM.
+//! A group that collects a batch with `timeout_at`, writes, acks and commits it, until SIGTERM.
 
 use std::time::Duration;
 
@@ -28,13 +28,13 @@ pub async fn main() -> Result<(), sink::Failure> {
         }
         let values: Vec<_> = batch.iter().map(|record| &record.value).collect();
         sink::work(&values).await?;
+        group.ack_batch(&batch);
         match group.commit().await {
             Ok(()) => sink::committed(&values).await?,
             Err(e) => tolerate(e)?,
         }
     }
-    client.close().await;
-    Ok(())
+    Ok(client.close().await?)
 }
 
 async fn collect(

@@ -1,20 +1,22 @@
 //! A group as a stream with concurrent handlers. It is closed when the pipeline fails, or on SIGTERM.
 
 use futures_util::{StreamExt, TryStreamExt};
-use pulsemq::Record;
+use pulsemq::GroupDelivery;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::sink;
 
-async fn save(record: Record) -> Result<(), sink::Failure> {
-    Ok(sink::work(&record.value).await?)
+async fn save(delivery: GroupDelivery) -> Result<(), sink::Failure> {
+    sink::work(&delivery.value).await?;
+    delivery.ack();
+    Ok(())
 }
 
-/// Moves the record to another thread, as a program with a blocking database driver does.
-async fn save_blocking(record: Record) -> Result<(), sink::Failure> {
+/// Moves the delivery to another thread, as a program with a blocking database driver does.
+async fn save_blocking(delivery: GroupDelivery) -> Result<(), sink::Failure> {
     let runtime = tokio::runtime::Handle::current();
     let roll_back = |_: &sink::Failure| std::thread::sleep(std::time::Duration::from_secs(1));
-    tokio::task::spawn_blocking(move || runtime.block_on(save(record)).inspect_err(roll_back))
+    tokio::task::spawn_blocking(move || runtime.block_on(save(delivery)).inspect_err(roll_back))
         .await?
 }
 

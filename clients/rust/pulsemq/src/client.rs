@@ -143,8 +143,9 @@ impl Client {
         result
     }
 
-    /// Closes the client's producers and consumers within 30 seconds, and then its connections. It
-    /// does not wait for running jobs; close a consumer first if you need that.
+    /// Closes the client's consumers, producers and connections, in that order, within 30 seconds. It
+    /// waits for the sends of handlers that have returned, but not for running handlers. Close a
+    /// consumer first if you need that.
     ///
     /// # Errors
     ///

@@ -44,6 +44,9 @@ pub enum ErrorKind {
     /// A consumer group's handler failed or panicked. The error's `source` is the handler's error.
     /// A rebalance callback that panics for assigned partitions also causes this.
     Handler,
+    /// A consumer group's message was not acked in time, and will be redelivered. The consumer
+    /// stays open, and the error text says which call is missing.
+    Unfinished,
     /// A flush or close found failed sends whose errors nobody has received. The error's
     /// [`reason`](Error::reason) is the first cause.
     SendsFailed {
@@ -119,7 +122,7 @@ impl Error {
             ErrorKind::Refused(code) => code.info().is_some_and(|(_, again, _)| again),
             ErrorKind::Closed | ErrorKind::Unreadable | ErrorKind::Invalid => false,
             ErrorKind::Undecodable | ErrorKind::Reply | ErrorKind::OutcomeUnknown => false,
-            ErrorKind::Handler | ErrorKind::SendsFailed { .. } => false,
+            ErrorKind::Handler | ErrorKind::Unfinished | ErrorKind::SendsFailed { .. } => false,
             _ => true,
         }
     }
@@ -168,6 +171,11 @@ impl Error {
     #[cfg(feature = "security")]
     pub(crate) fn reworded(self, text: &str) -> Self {
         Self { text: text.into(), ..self }
+    }
+
+    /// Puts a text before the error's own.
+    pub(crate) fn prefixed(self, prefix: &str) -> Self {
+        Self { text: format!("{prefix}: {}", self.text).into(), ..self }
     }
 
     /// Returns whether the application has to decide where reading continues.

@@ -40,7 +40,7 @@ mod waiting;
 
 pub use admin::{Admin, TopicOptions};
 pub use client::Client;
-pub use consume::{Consumer, GroupConsumer, Reader, Records};
+pub use consume::{Consumer, GroupConsumer, GroupDelivery, Reader, Records};
 pub use error::{Error, ErrorKind, PartitionNotice, Result};
 #[cfg(feature = "security")]
 pub use net::{Login, Tls};

@@ -200,9 +200,10 @@ options! {
         /// The options for group membership.
         member: MemberOptions = MemberOptions::default(),
         /// How long the consumer can go without requesting a message before it leaves the group.
-        /// It also limits each call of a handler.
+        /// It also limits each call of a handler, and how long a message may wait for its ack.
         poll_interval: Duration = Duration::from_secs(300),
-        /// The interval between background commits. With `None`, you must call `commit` yourself.
+        /// The interval between commits of the acked messages. `None` selects manual mode, in which
+        /// `recv` doesn't need an ack of the previous message. Acks are then committed every second.
         commit_interval: Option<Duration> = Some(Duration::from_secs(1)),
         /// The callback for assigned, revoked and lost partitions.
         on_rebalance: Option<OnRebalance> = None,

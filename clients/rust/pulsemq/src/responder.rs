@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 
+use crate::produce::Sends;
 use crate::queue::Scopes;
 use crate::{Code, Message, Producer, QueueMessage, Record, Result, When};
 
@@ -17,7 +18,8 @@ impl Producer {
     ///
     /// An error from `respond` is sent to the requester as text. An expired request is skipped. A
     /// request is rejected unless its reply topic is in `reply_topics`, because a requester could
-    /// otherwise write to any topic that this producer can.
+    /// otherwise write to any topic that this producer can. The reply waits for the sends that
+    /// `respond` has submitted, and the request is retried if one fails and nobody has awaited it.
     ///
     /// # Errors
     ///
@@ -57,8 +59,14 @@ impl Producer {
         };
         let scopes = Scopes::of(&request);
         let work = scopes.call(|| respond(Record::clone(&request)));
-        let outcome: Result<Bytes, String> =
-            scopes.run(work).await.map(Into::into).map_err(|e| e.to_string());
+        let work = async { scopes.run(work).await.map(Into::into).map_err(|e| e.to_string()) };
+        let (outcome, sends): (Result<Bytes, String>, _) = Sends::collect(work).await;
+        if outcome.is_ok() {
+            sends.ended().await;
+            if let Err(e) = scopes.report(sends.take_failure().map_or(Ok(()), Err)) {
+                return request.nack(Duration::ZERO, &e.to_string()).await;
+            }
+        }
         match scopes.run(self.send_reply(reply, scopes.report(outcome))).await {
             Err(e) if matches!(e.code(), Code::BATCH_TOO_LARGE | Code::INVALID_PARTITION) => {
                 request.reject(&e.to_string()).await

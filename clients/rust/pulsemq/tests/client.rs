@@ -80,7 +80,7 @@ async fn send_email(email: Email) -> Result<(), PayloadError> {
 
 #[tokio::test]
 async fn the_readme_worker_retries_and_dead_letters() -> Result<()> {
-    let shown = include_str!("../../README.md").split("```rust\n").nth(4).unwrap();
+    let shown = include_str!("../../README.md").split("```rust\n").nth(7).unwrap();
     assert!(include_str!("client.rs").contains(shown.split("```").next().unwrap()));
     let broker = Broker::start(&[]).unwrap();
     let client = Client::connect(broker.address()).await?;
@@ -190,6 +190,49 @@ async fn an_aborted_transaction_in_a_group_handler_is_redelivered() -> Result<()
     };
     assert!(group.handle(handler).await.unwrap_err().to_string().ends_with("the end"));
     assert_eq!(offsets, [0, 0, 1]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_transaction_waits_for_the_sends_of_earlier_handler_calls() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    client.admin().create_topic("t", TOPIC).await?;
+    client.admin().create_topic("out", TOPIC).await?;
+    let producer = client.producer(Default::default())?;
+    for value in ["sends", "transacts"] {
+        producer.submit(Message::new("t", value)).await?;
+    }
+    let group = Arc::new(client.group_consumer("g", &["t"], Default::default())?);
+    let handler = |record: Record| {
+        let (client, group, producer) = (client.clone(), group.clone(), producer.clone());
+        async move {
+            if record.offset == 0 {
+                return producer.submit(Message::new("out", "v")).await.map(drop);
+            }
+            client.transact(async |tx| tx.ack_record(&group, &record)).await?;
+            Err(ErrorKind::Invalid.because("the end"))
+        }
+    };
+    assert!(group.handle(handler).await.unwrap_err().to_string().ends_with("the end"));
+    assert_eq!(client.admin().group_offsets("g").await?.values().next().unwrap().committed, 2);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_transaction_aborts_if_an_earlier_delivery_was_dropped() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    client.admin().create_topic("t", TOPIC).await?;
+    for value in ["dropped", "acked"] {
+        client.producer(Default::default())?.send(Message::new("t", value)).await?;
+    }
+    let mut group = client.group_consumer("g", &["t"], Default::default())?;
+    let (first, second) = (next(&mut group).await?, next(&mut group).await?);
+    let aborted = client.transact(async |tx| tx.ack_record(&group, &second).map(|()| drop(first)));
+    assert_eq!(aborted.await.unwrap_err().reason().unwrap().kind(), ErrorKind::Unfinished);
+    assert_eq!(next(&mut group).await.unwrap_err().kind(), ErrorKind::Unfinished);
+    assert_eq!(next(&mut group).await?.offset, 0);
     Ok(())
 }
 
@@ -403,7 +446,7 @@ async fn bill(client: Client, job: Arc<QueueMessage>) -> pulsemq::Result<()> {
 
 #[tokio::test]
 async fn dropping_a_transaction_aborts_it_and_retries_its_job() -> Result<()> {
-    let shown = include_str!("../../README.md").split("```rust\n").nth(7).unwrap();
+    let shown = include_str!("../../README.md").split("```rust\n").nth(8).unwrap();
     assert!(include_str!("client.rs").contains(shown.split("```").next().unwrap()));
     let broker = Broker::start(&[]).unwrap();
     let client = Client::connect(broker.address()).await?;

@@ -5,9 +5,11 @@ use std::sync::atomic::{AtomicIsize, Ordering};
 use std::time::Duration;
 
 use cap::Cap;
-use pulsemq::{Reader, Record, Result};
+use pulsemq::{Record, Result};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::fields::Fields;
+use crate::reads::Reads;
 use crate::{CLOSED, list};
 
 #[global_allocator]
@@ -49,27 +51,29 @@ impl Summary {
     }
 }
 
-pub async fn take(reader: &Reader, count: usize) -> Result<String> {
+pub async fn take(reads: &Reads, count: usize, f: &Fields) -> Result<String> {
     let mut summary = Summary::default();
     while summary.count < count {
-        let Some(record) = reader.recv().await else { return Ok(CLOSED.into()) };
+        let Some(record) = reads.recv(f).await else { return Ok(CLOSED.into()) };
         summary.add(record?);
     }
     Ok(summary.fields())
 }
 
-/// Collects a batch as the README's bulk writer does. Without a wait, a poll is one `recv`.
-pub async fn poll(reader: &Reader, wait: Option<Duration>) -> Result<String> {
-    let Some(wait) = wait else { return take(reader, 1).await };
+/// Collects a batch as a bulk writer does. Without a wait, or in a group's default mode, a poll is
+/// one `recv`.
+pub async fn poll(reads: &Reads, f: &Fields) -> Result<String> {
+    let Some(wait) = f.time("wait") else { return take(reads, 1, f).await };
     let mut summary = Summary::default();
-    match timeout(wait, reader.recv()).await {
+    match timeout(wait, reads.recv(f)).await {
         Ok(Some(first)) => summary.add(first?),
         Ok(None) => return Ok(CLOSED.into()),
         Err(_) => return Ok(summary.fields()),
     }
     let deadline = Instant::now() + Duration::from_millis(10);
     while summary.count < 500
-        && let Ok(Some(record)) = timeout_at(deadline, reader.recv()).await
+        && !reads.acks_each_read
+        && let Ok(Some(record)) = timeout_at(deadline, reads.recv(f)).await
     {
         summary.add(record?);
     }

@@ -6,8 +6,9 @@ use std::sync::{Arc, Mutex};
 use pulsemq::*;
 
 use crate::fields::Fields;
+use crate::{Object, find};
 
-/// The name of the error that ended each worker's loop.
+/// The name of the error that ended each handler loop.
 static ENDED: Mutex<BTreeMap<String, &str>> = Mutex::new(BTreeMap::new());
 
 async fn work(number: i64, _: Record) -> Result<()> {
@@ -22,22 +23,68 @@ async fn echo(request: Record) -> Result<bytes::Bytes, &'static str> {
     request.value.filter(|value| value != "throw").ok_or("refused")
 }
 
+/// A handler that sends each message to another topic.
+#[derive(Clone)]
+struct Forward {
+    producer: Producer,
+    topic: String,
+    observe: bool,
+}
+
+impl Forward {
+    fn new(f: &Fields) -> Option<Self> {
+        let Object::Producer(producer, _) = &*find(&f.get::<String>("via")?) else { return None };
+        let (topic, observe) = (f.text("to").into(), f.get("observe") == Some(true));
+        Some(Self { producer: producer.clone(), topic, observe })
+    }
+
+    async fn send(self, records: Vec<Record>) -> Result<()> {
+        for record in records {
+            let value = record.value.unwrap_or_default();
+            let delivery = self.producer.submit(Message::new(&self.topic, &value)).await?;
+            if self.observe {
+                _ = delivery.await;
+            }
+        }
+        Ok(())
+    }
+}
+
+pub fn start_group(name: &str, group: Arc<GroupConsumer>, f: &Fields) {
+    let (forward, batches) =
+        (Forward::new(f).expect("via is a producer"), f.text("batches") == "true");
+    run(name, async move {
+        if batches {
+            group.handle_batches(500, |batch| forward.clone().send(batch)).await
+        } else {
+            group.handle(|record| forward.clone().send(vec![record])).await
+        }
+    });
+}
+
 pub fn start(name: &str, client: &Client, queue: Arc<QueueConsumer>, f: &Fields) -> Result<()> {
     let (producer, reply_to) = (client.producer(Default::default())?, f.get::<String>("reply_to"));
-    let handling = async move {
+    let forward = Forward::new(f);
+    run(name, async move {
+        if let Some(forward) = forward {
+            return queue.handle(|record| forward.clone().send(vec![record])).await;
+        }
         let Some(topic) = reply_to else { return queue.handle_typed(Json, work).await };
         while let Some(request) = queue.recv().await {
             producer.respond(request?, &[&topic], echo).await?;
         }
         Ok(())
-    };
+    });
+    Ok(())
+}
+
+fn run(name: &str, handling: impl Future<Output = Result<()>> + Send + 'static) {
     let name = name.to_string();
     ENDED.lock().unwrap().remove(&name);
     tokio::spawn(async move {
         let error = handling.await.err();
         ENDED.lock().unwrap().insert(name, error.as_ref().map_or("NONE", crate::error_name));
     });
-    Ok(())
 }
 
 pub fn status(name: &str) -> String {

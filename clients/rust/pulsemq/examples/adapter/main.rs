@@ -3,6 +3,7 @@
 mod bulk;
 mod fields;
 mod handlers;
+mod reads;
 mod schedules;
 mod transactions;
 
@@ -12,14 +13,15 @@ use std::sync::{Arc, Mutex};
 
 use fields::{Fields, decode};
 use pulsemq::*;
+use reads::Reads;
 
 enum Object {
     Client(Client),
     Producer(Producer, tokio::sync::Mutex<Vec<Result<Delivery>>>),
     Consumer(Consumer),
-    Group(GroupConsumer, Arc<Mutex<[usize; 3]>>, Mutex<Option<Record>>), // partitions by Rebalance
+    Group(Arc<GroupConsumer>, Arc<Mutex<[usize; 3]>>, Reads), // partitions by Rebalance
     Decoding(GroupConsumer, tokio::sync::Mutex<Option<Records>>),
-    /// The flag is set if the last job was passed to a transaction.
+    /// The flag is set if the last job is held, or was passed to a transaction.
     Queue(Client, Arc<QueueConsumer>, tokio::sync::Mutex<Option<QueueMessage>>, AtomicBool),
     Transaction(transactions::Remote),
 }
@@ -53,6 +55,10 @@ fn error_name(e: &Error) -> &'static str {
     match e.kind() {
         ErrorKind::Refused(code) => code.info().map_or("OTHER", |info| info.0),
         ErrorKind::Closed => "CLOSED",
+        ErrorKind::Unfinished => "UNFINISHED",
+        ErrorKind::Handler => {
+            std::error::Error::source(e).and_then(|e| e.downcast_ref()).map_or("OTHER", error_name)
+        }
         ErrorKind::BufferFull => "BUFFER_FULL",
         ErrorKind::DeliveryTimeout => "DELIVERY_TIMEOUT",
         ErrorKind::Unreachable => "UNREACHABLE",
@@ -155,12 +161,12 @@ async fn results(taken: Vec<Result<Delivery>>) -> String {
     list("results", results)
 }
 
-async fn read(reader: &Reader, verb: &str, f: &Fields) -> Result<String> {
-    let (topic, partition) = (f.text("topic"), f.number("partition"));
+async fn read(reads: &Reads, verb: &str, f: &Fields) -> Result<String> {
+    let (reader, topic, partition) = (&reads.reader, f.text("topic"), f.number("partition"));
     match verb {
-        "next" => Ok(reader.recv().await.transpose()?.as_ref().map_or(CLOSED.into(), show)),
-        "poll" => bulk::poll(reader, f.time("wait")).await,
-        "take" => bulk::take(reader, f.number("count")).await,
+        "next" => Ok(reads.recv(f).await.transpose()?.as_ref().map_or(CLOSED.into(), show)),
+        "poll" => bulk::poll(reads, f).await,
+        "take" => bulk::take(reads, f.number("count"), f).await,
         "seek" => reader.seek(topic, partition, f.number("offset")).map(done),
         "pause" => reader.pause(topic, partition).map(done),
         "resume" => reader.resume(topic, partition).map(done),
@@ -198,9 +204,16 @@ async fn call(name: &str, verb: &str, f: &Fields) -> Result<String> {
             return Ok(results(taken.lock().await.split_off(0)).await);
         }
         (Object::Consumer(consumer), "close") => consumer.close().await,
-        (Object::Consumer(consumer), _) => return read(consumer, verb, f).await,
+        (Object::Consumer(consumer), _) => {
+            return read(&Reads::of_consumer(consumer), verb, f).await;
+        }
         (Object::Group(group, ..), "close") => group.close_within(timeout).await,
-        (Object::Group(group, ..), "commit") => group.commit().await?,
+        (Object::Group(group, _, reads), "commit") => {
+            reads.ack_returned();
+            group.commit().await?
+        }
+        (Object::Group(.., reads), "ack") => reads.ack_held(f),
+        (Object::Group(group, ..), "handle") => handlers::start_group(name, group.clone(), f),
         (Object::Group(_, told, _), "assignment") => {
             let [assigned, revoked, lost] = *told.lock().unwrap();
             return Ok(format!(
@@ -208,26 +221,23 @@ async fn call(name: &str, verb: &str, f: &Fields) -> Result<String> {
                 assigned - revoked - lost
             ));
         }
-        (Object::Group(group, _, last), "next") => {
-            let record = group.recv().await.transpose()?;
-            last.lock().unwrap().clone_from(&record);
-            return Ok(record.as_ref().map_or(CLOSED.into(), show));
-        }
         (Object::Transaction(remote), _) => return Ok(remote.call(verb, f).await),
-        (Object::Group(group, ..), _) => return read(group, verb, f).await,
+        (Object::Group(..) | Object::Queue(..), "handling") => return Ok(handlers::status(name)),
+        (Object::Group(.., reads), _) => return read(reads, verb, f).await,
         (Object::Decoding(group, _), "close") => group.close_within(timeout).await,
         (Object::Decoding(group, current), _) => {
             let mut current = current.lock().await;
             let mut records = current.take().unwrap_or_else(|| group.records());
             let Some(record) = records.recv().await.transpose()? else { return Ok(CLOSED.into()) };
             record.decode::<i64>(&Json)?;
+            let shown = show(&record);
+            record.ack();
             *current = Some(records);
-            return Ok(show(&record));
+            return Ok(shown);
         }
         (Object::Queue(client, queue, ..), "handle") => {
             handlers::start(name, client, queue.clone(), f)?
         }
-        (Object::Queue(..), "handling") => return Ok(handlers::status(name)),
         (Object::Queue(_, queue, ..), "close") => queue.close_within(timeout).await,
         // An outcome consumes its job, so a second one does not compile.
         (Object::Queue(_, _, last, _), "settle") if last.lock().await.is_none() => {
@@ -237,7 +247,7 @@ async fn call(name: &str, verb: &str, f: &Fields) -> Result<String> {
         (Object::Queue(_, queue, last, transacted), _) => {
             let mut last = last.lock().await;
             // A loop in Rust acks explicitly, and drops a job that it passed to a transaction.
-            let transacted = transacted.swap(false, Ordering::Relaxed);
+            let transacted = transacted.swap(f.get("hold") == Some(true), Ordering::Relaxed);
             last.take().filter(|_| !transacted).map(QueueMessage::ack);
             *last = queue.recv().await.transpose()?;
             return Ok(last
@@ -281,7 +291,10 @@ async fn serve(name: &str, verb: &str, f: &Fields) -> Result<String> {
                 let revoke_throws = callbacks == "throw_on_revoke" && what != Rebalance::Assigned;
                 assert!(callbacks != "throw" && !revoke_throws, "refused");
             }));
-            Object::Group(client().group_consumer(group, topics, options)?, told, None.into())
+            let manual = options.commit_interval.is_none();
+            let group = client().group_consumer(group, topics, options)?;
+            let reads = Reads::of_group(&group, manual);
+            Object::Group(group.into(), told, reads)
         }
         _ => return call(name, verb, f).await,
     };

@@ -36,7 +36,7 @@ async fn run(client: Client, options: TransactionOptions, mut steps: mpsc::Recei
             while let Some((verb, f, reply)) = steps.recv().await {
                 let accepted = match verb.as_str() {
                     "submit" => submit(tx, &f).await,
-                    "ack" => ack(tx, &find(f.text("from"))).await,
+                    "ack" => ack(tx, &f).await,
                     _ => {
                         ending = Some(reply);
                         if verb == "commit" {
@@ -68,11 +68,9 @@ async fn submit(tx: &mut Transaction, f: &Fields) -> Result<()> {
     Ok(())
 }
 
-async fn ack(tx: &mut Transaction, from: &Object) -> Result<()> {
-    match from {
-        Object::Group(group, _, last) => {
-            tx.ack_record(group, last.lock().unwrap().as_ref().expect("next comes first"))
-        }
+async fn ack(tx: &mut Transaction, f: &Fields) -> Result<()> {
+    match &*find(f.text("from")) {
+        Object::Group(group, _, reads) => tx.ack_record(group, &reads.for_transaction(f)),
         Object::Queue(_, _, last, transacted) => {
             transacted.store(true, Ordering::Relaxed);
             tx.ack(last.lock().await.as_ref().expect("next comes first"))

@@ -1,6 +1,7 @@
 //! The running calls of a group's handler. A partition has one call at a time, apart from a hung one.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
@@ -8,6 +9,7 @@ use tokio::time::Instant;
 
 use super::Reader;
 use super::state::{PartitionId, State};
+use crate::produce::Sends;
 use crate::waiting::Guard;
 use crate::{Error, ErrorKind, PayloadError, Record, TopicPartition};
 
@@ -19,6 +21,8 @@ pub struct Calls {
     pub looping: bool,
     /// The first error that ends the loop. No call starts after it.
     pub failure: Option<Error>,
+    /// The number of calls that have returned, and wait for their sends.
+    pub waiting: usize,
     /// The key is the name, because a partition can be lost and return with another ID.
     running: HashMap<TopicPartition, Running>,
     /// Canceled calls that have outlasted the poll interval. They keep a slot, but not their partition.
@@ -28,12 +32,68 @@ pub struct Calls {
 
 struct Running {
     number: u64,
-    id: PartitionId,
+    span: Span,
     start: Instant,
     /// Whether the log says that this is its partition's second hung call.
     warned: bool,
     /// Dropping this cancels the call.
     alive: Option<oneshot::Sender<()>>,
+}
+
+/// The records of a call.
+#[derive(Clone)]
+struct Span {
+    id: PartitionId,
+    moves: u64,
+    offsets: Range<i64>,
+}
+
+impl Span {
+    /// Finishes the records or gives them back, unless their partition has been moved or lost.
+    fn end(&self, reader: &Reader, state: &mut State, succeeded: bool) {
+        if state.partitions.get(&self.id).is_none_or(|p| p.moves != self.moves) {
+            return;
+        }
+        if succeeded {
+            state.finish(self.id, self.offsets.clone());
+        } else {
+            reader.give_back(state, self.id, self.offsets.start);
+        }
+    }
+
+    fn describe(
+        &self,
+        TopicPartition { topic, partition }: &TopicPartition,
+        e: PayloadError,
+    ) -> Error {
+        let offset = self.offsets.start;
+        let text = format!(
+            "the handler failed at offset {offset} of topic {topic:?} partition {partition}: {e}"
+        );
+        ErrorKind::Handler.because(text).with_source(e)
+    }
+
+    /// Ends a call whose handler has returned `Ok`, once its sends have ended.
+    async fn end_after(self, reader: Reader, sends: Sends) {
+        sends.ended().await;
+        reader.0.state.update(|state| {
+            let Some(p) = state.partitions.get_mut(&self.id) else { return };
+            p.waiting_calls -= 1;
+            state.calls.waiting -= 1;
+            if state.left {
+                return;
+            }
+            let succeeded = sends.have_succeeded();
+            // Without a loop that returns the failure, it stays with the producer's flush.
+            if !succeeded
+                && state.calls.looping
+                && let Some(e) = sends.take_failure()
+            {
+                state.calls.failure.get_or_insert(self.describe(&p.place.name, e.into()));
+            }
+            self.end(&reader, state, succeeded);
+        });
+    }
 }
 
 impl Calls {
@@ -95,15 +155,15 @@ pub fn detach_hung(reader: &Reader, state: &mut Guard<'_, State>, group: &str, l
     }
     for name in detached {
         let call = state.calls.running.remove(&name).expect("the call was just found");
-        free_partition(reader, state, call.id, &name);
+        call.span.end(reader, state, false);
+        free_partition(state, &name);
         state.calls.hung.insert(name, call);
         state.notify();
     }
 }
 
-/// Returns a call's unfinished records to the consumer, and lets its partition have another call.
-fn free_partition(reader: &Reader, state: &mut State, id: PartitionId, name: &TopicPartition) {
-    reader.return_unfinished(state, id);
+/// Lets a partition have another call.
+fn free_partition(state: &mut State, name: &TopicPartition) {
     if let Some(id) = state.find(name) {
         state.rewinding |= state.partitions[&id].acks.block_commits();
         state.enqueue(id);
@@ -114,24 +174,24 @@ fn free_partition(reader: &Reader, state: &mut State, id: PartitionId, name: &To
 pub struct Call {
     reader: Reader,
     number: u64,
-    id: PartitionId,
     name: TopicPartition,
-    offset: i64, // of the first record
+    span: Span,
     canceled: oneshot::Receiver<()>,
-    outcome: Option<Result<(), PayloadError>>,
+    outcome: Option<Result<Sends, PayloadError>>,
 }
 
 impl Call {
     /// Registers a call for records that were just taken. Don't drop it under the state's lock.
     pub fn start(reader: &Reader, state: &mut State, id: PartitionId, first: &Record) -> Self {
-        let name = TopicPartition { topic: first.topic.clone(), partition: first.partition };
-        let (alive, canceled) = oneshot::channel();
+        let p = &state.partitions[&id];
+        let span = Span { id, moves: p.moves, offsets: first.offset..p.position.offset };
+        let (name, (alive, canceled)) = (p.place.name.clone(), oneshot::channel());
         state.calls.last_number += 1;
         let (number, start) = (state.calls.last_number, Instant::now());
-        let running = Running { number, id, start, warned: false, alive: Some(alive) };
+        let running =
+            Running { number, span: span.clone(), start, warned: false, alive: Some(alive) };
         state.calls.running.insert(name.clone(), running);
-        let (reader, offset) = (reader.clone(), first.offset);
-        Self { reader, number, id, name, offset, canceled, outcome: None }
+        Self { reader: reader.clone(), number, name, span, canceled, outcome: None }
     }
 
     /// Runs the handler's future until it ends or the call is canceled.
@@ -139,38 +199,38 @@ impl Call {
         self.outcome = tokio::select! {
             biased;
             _ = &mut self.canceled => None,
-            outcome = work => Some(outcome),
+            (outcome, sends) = Sends::collect(work) => Some(outcome.map(|()| sends)),
         };
-    }
-
-    fn describe(&self, e: PayloadError) -> Error {
-        let (offset, TopicPartition { topic, partition }) = (self.offset, &self.name);
-        let text = format!(
-            "the handler failed at offset {offset} of topic {topic:?} partition {partition}: {e}"
-        );
-        ErrorKind::Handler.because(text).with_source(e)
     }
 }
 
 impl Drop for Call {
     fn drop(&mut self) {
-        let outcome = self.outcome.take().map(|outcome| outcome.map_err(|e| self.describe(e)));
-        self.reader.0.state.update(|state| {
+        let Self { reader, name, span, outcome, number, .. } = self;
+        let outcome = outcome.take().map(|outcome| outcome.map_err(|e| span.describe(name, e)));
+        reader.0.state.update(|state| {
             state.away_since = Some(Instant::now());
-            if state.calls.hung.get(&self.name).is_some_and(|call| call.number == self.number) {
-                state.calls.hung.remove(&self.name);
+            if state.calls.hung.get(name).is_some_and(|call| call.number == *number) {
+                state.calls.hung.remove(name);
                 return;
             }
-            let running = state.calls.running.remove(&self.name);
+            let running = state.calls.running.remove(name);
             let canceled = running.is_none_or(|call| call.alive.is_none());
             match outcome.filter(|_| !canceled) {
-                Some(Ok(())) => {
-                    state.partitions.entry(self.id).and_modify(|p| p.processed = p.position);
+                Some(Ok(sends)) if sends.have_succeeded() => span.end(reader, state, true),
+                Some(Ok(sends)) => {
+                    // A call is canceled when its partition is removed, so this one still exists.
+                    state.partitions.entry(span.id).and_modify(|p| p.waiting_calls += 1);
+                    state.calls.waiting += 1;
+                    reader.0.cluster.runtime.spawn(span.clone().end_after(reader.clone(), sends));
                 }
-                Some(Err(e)) => _ = state.calls.failure.get_or_insert(e),
-                None => {}
+                Some(Err(e)) => {
+                    state.calls.failure.get_or_insert(e);
+                    span.end(reader, state, false);
+                }
+                None => span.end(reader, state, false),
             }
-            free_partition(&self.reader, state, self.id, &self.name);
+            free_partition(state, name);
         });
     }
 }

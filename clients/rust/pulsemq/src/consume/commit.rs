@@ -2,19 +2,25 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::ack::Read;
 use super::group::Group;
-use super::state::{PartitionId, State, at};
+use super::rebalances::in_callback;
+use super::state::{Partition, PartitionId, State};
 use crate::error::{check, exactly};
 use crate::member::Owner;
 use crate::net::{Cluster, Connection, Place, Role, follow_redirects};
 use crate::outage::Outage;
 use crate::protocol::{CommitOffsetItem, CommitOffsetRequest};
-use crate::waiting::Backoff;
-use crate::{Code, ErrorKind, Result};
+use crate::waiting::Guard;
+use crate::{Code, Error, ErrorKind, Result};
+
+/// How often a group in manual mode commits its acks.
+const MANUAL_INTERVAL: Duration = Duration::from_secs(1);
 
 type Commit = (PartitionId, Place, CommitOffsetItem);
 
@@ -25,7 +31,7 @@ fn uncommitted(state: &State, ids: &[PartitionId]) -> Vec<Commit> {
         if let Some(p) = state.partitions.get(id)
             && let next = p.committable()
             && p.committed.is_some_and(|done| done < next.offset)
-            && !p.acks.block_commits()
+            && p.acks.open.is_none()
         {
             commits.push((*id, p.place.clone(), p.commit_item(next)));
         }
@@ -62,15 +68,18 @@ pub(super) async fn send_commit(
 }
 
 impl Group {
-    /// Commits every record that a read has returned or a handler has finished, or fails.
+    /// Acks the last read and commits every finished record, or fails.
     pub async fn commit_returned(self: &Arc<Self>) -> Result<()> {
         let stale = |why| ErrorKind::Refused(Code::STALE_EPOCH).because(why);
         // One lock covers all steps, so a partition that is lost is either committed or reported.
-        let (owned, blocked, commits) = self.state().update(|state| {
+        let (owned, blocked, unfinished, commits) = {
+            let state = &mut self.state().lock();
             state.away_since = state.away_since.and(Some(Instant::now()));
-            self.reader.0.note_commit(state);
+            state.commits = true;
             if state.last_read.is_some_and(|id| !state.partitions.contains_key(&id)) {
-                state.at_hand = state.last_read.take(); // commits now fail until the next read
+                // Commits now fail until the next read.
+                state.at_hand =
+                    state.last_read.take().map(|id| Read { id, offset: -1, blocks_next: false });
             }
             let mut ids = state.unsettled();
             if state.left {
@@ -79,13 +88,14 @@ impl Group {
                     return Err(stale("the partitions were revoked; commit before you close"));
                 }
             }
-            for id in &ids {
-                state.partitions.entry(*id).and_modify(|p| p.loans.clear());
-            }
+            let owned = state.at_hand.is_none_or(|read| state.partitions.contains_key(&read.id));
+            let unfinished = self.ack_last_read(state);
             let blocked = ids.iter().any(|id| state.partitions[id].acks.block_commits());
-            Ok((state.process_at_hand(), blocked, uncommitted(state, &ids)))
-        })?;
-        self.send_commits(commits, false).await?;
+            state.notify();
+            (owned, blocked, unfinished, uncommitted(state, &ids))
+        };
+        let sent = self.send_commits(commits, false).await;
+        unfinished.map_or(sent, Err)?;
         if blocked {
             let text = "an offset was not committed, because its transaction is open or failed";
             return Err(ErrorKind::Refused(Code::INVALID_TRANSACTION_STATE).because(text));
@@ -93,12 +103,36 @@ impl Group {
         if owned { Ok(()) } else { Err(stale("the partition was reassigned")) }
     }
 
+    /// Acks the last read. If another message is open, it gives that back and returns its error.
+    fn ack_last_read(&self, state: &mut Guard<'_, State>) -> Option<Error> {
+        if state.calls.looping {
+            return None;
+        }
+        // During a rebalance callback, the loop may still be working on its last read.
+        let last = state.at_hand;
+        if let Some(Read { id, offset, .. }) = last.filter(|_| !in_callback()) {
+            state.finish(id, offset..offset + 1);
+        }
+        let is_earlier = |id, p: &Partition| {
+            last.is_none_or(|last| last.id != id || p.open.first_below(last.offset).is_some())
+        };
+        let earlier = state.first_unacked("before the commit of a later read", is_earlier);
+        let e = state.dropped.take().or(earlier)?;
+        Some(self.reader.fail_unfinished(state, e))
+    }
+
+    /// Commits the finished records of these partitions. A consumer in manual mode that only looks
+    /// at messages leaves no offset.
     pub async fn commit(self: &Arc<Self>, ids: &[PartitionId], deferrable: bool) -> Result<()> {
-        let commits = uncommitted(&self.state().lock(), ids);
+        let commits = {
+            let state = self.state().lock();
+            let wanted = state.commits || self.reader.0.stores_start(&state);
+            uncommitted(&state, if wanted { ids } else { &[] })
+        };
         self.send_commits(commits, deferrable).await
     }
 
-    pub async fn send_commits(self: &Arc<Self>, due: Vec<Commit>, deferrable: bool) -> Result<()> {
+    async fn send_commits(self: &Arc<Self>, due: Vec<Commit>, deferrable: bool) -> Result<()> {
         let mut commits = JoinSet::new();
         for (id, place, item) in due {
             commits.spawn(self.clone().commit_one(id, place, item, deferrable));
@@ -126,46 +160,16 @@ impl Group {
         Ok(())
     }
 
-    /// Stores the start positions that the fetchers of a group with manual commits have left.
-    /// Otherwise, a partition's next owner would start at a later "latest".
-    async fn store_starts(self: Arc<Self>) {
-        let mut outage = Outage::new(format!("storing the start of group {:?}", self.name));
-        loop {
-            self.reader.0.starts_due.notified().await;
-            let mut backoff = Backoff::RECONNECT;
-            while let Err(e) = self.send_commits(self.unstored_starts(), false).await {
-                outage.retrying(&self.reader.0.cluster, &e, &backoff);
-                backoff.wait(&e).await;
-            }
-            outage.end();
-        }
-    }
-
-    pub fn unstored_starts(&self) -> Vec<Commit> {
-        let (state, mut commits) = (self.state().lock(), Vec::new());
-        if !(state.commits || state.commit_start) {
-            return commits;
-        }
-        for (id, p) in &state.partitions {
-            if let Some(start) = p.unstored_start
-                && p.committed == Some(-1)
-                && p.acks.open.is_none()
-            {
-                commits.push((*id, p.place.clone(), p.commit_item(at(start))));
-            }
-        }
-        commits
-    }
-
     pub async fn commit_often(self: Arc<Self>) {
-        let Some(interval) = self.options.commit_interval else { return self.store_starts().await };
+        let interval = self.options.commit_interval.unwrap_or(MANUAL_INTERVAL);
         // Of these the next assignment tells more.
         let mut told =
             HashSet::from([Code::STALE_EPOCH, Code::UNKNOWN_TOPIC, Code::INVALID_PARTITION]);
         let mut outage = Outage::new(format!("committing for group {:?}", self.name));
         loop {
             sleep(interval).await;
-            let ids = self.state().lock().unsettled();
+            // The update also wakes a waiting read, which checks for overdue messages.
+            let ids = self.state().update(State::unsettled);
             let Err(e) = self.commit(&ids, true).await else {
                 outage.end();
                 continue;

@@ -134,12 +134,7 @@ impl Fetcher<'_> {
             })?;
             // After a crash, the next member would choose a later start and skip messages.
             if options.start != Start::Earliest {
-                // A close or a rebalance can stop this task before the commit has a response.
-                let unstored = (!self.state()?.auto_commit).then_some(self.next.offset);
-                self.partition(|p| p.unstored_start = unstored)?;
-                if !self.try_commit(self.next.offset).await? {
-                    self.shared.starts_due.notify_one();
-                }
+                self.try_commit(self.next.offset).await?; // the periodic commit retries it
             }
         }
         let read = move |live| async move {
@@ -161,7 +156,7 @@ impl Fetcher<'_> {
         }
         // An offset may be only a stored start, which doesn't show that the application commits.
         if found.committed >= 0 && !self.stores_start()? {
-            self.shared.note_commit(&mut *self.state()?);
+            self.state()?.commits = true;
         }
         if self.next.offset < 0 {
             self.next = Position { offset: found.committed, epoch: found.last_epoch };
@@ -287,12 +282,11 @@ impl Fetcher<'_> {
         self.push(Content::Error(e.about(self.place.name.clone(), goes_on_at).into()))
     }
 
-    /// Returns whether the group stores its start even if the application never commits.
     fn stores_start(&self) -> Result<bool> {
-        Ok(self.shared.options.start != Start::Earliest && self.state()?.commit_start)
+        Ok(self.shared.stores_start(&*self.state()?))
     }
 
-    /// Commits an offset once, unless an earlier message is uncommitted, and returns whether it did.
+    /// Commits an offset once, unless an earlier message is unfinished, and returns whether it did.
     /// The group must be known to commit, or must store its start.
     async fn try_commit(&self, offset: i64) -> Result<bool> {
         let Shared { cluster, group: Some(group), .. } = self.shared else { return Ok(false) };
@@ -300,7 +294,7 @@ impl Fetcher<'_> {
             return Ok(false);
         }
         let item = self.partition(|p| {
-            let clean = p.resume_offset() >= self.next.offset && !p.acks.block_commits();
+            let clean = p.committable().offset >= self.next.offset && !p.acks.block_commits();
             clean.then(|| p.commit_item(at(offset)))
         })?;
         let Some(item) = item else { return Ok(false) };

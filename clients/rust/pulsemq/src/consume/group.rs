@@ -3,12 +3,14 @@
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::ack::Deadlines;
+use super::delivery::{GroupDelivery, Records};
 use super::reader::Reader;
 use super::rebalances::Rebalances;
 use super::state::{PartitionId, State};
@@ -19,19 +21,13 @@ use crate::net::Cluster;
 use crate::protocol::GroupKind;
 use crate::starts::Starts;
 use crate::waiting::{Ticket, Watched};
-use crate::{
-    Code, Error, ErrorKind, GroupOptions, Rebalance, Record, Reset, Result, TopicPartition,
-};
+use crate::{Code, Error, ErrorKind, GroupOptions, Rebalance, Reset, Result, TopicPartition};
 
-/// A consumer in a consumer group. It is a `Stream` and has the methods of [`Reader`].
+/// A consumer in a consumer group. It has the methods of [`Reader`].
 ///
-/// Process messages with [`handle`](Self::handle), which finishes a message only when your handler
-/// returns `Ok`. In a loop, a message counts as processed when you request the next one. Read
-/// through [`records`](Self::records), so that a message is redelivered if your loop exits early.
-///
-/// As a `Stream`, the consumer also waits until you have dropped a message's value. It can't tell
-/// whether the work succeeded, so a combinator that reads ahead can lose a failed message. Values
-/// that you keep, as a cache does, are redelivered after a close unless you commit them.
+/// A message is finished only when its [handler](Self::handle) returns `Ok`, or when you ack it.
+/// The consumer is a `Stream` of [`GroupDelivery`] items, and [`records`](Self::records) starts a
+/// loop over them.
 ///
 /// Offsets are committed periodically, before partitions move, and on close. Dropping the consumer
 /// closes it in the background.
@@ -39,8 +35,7 @@ pub struct GroupConsumer {
     reader: Reader,
     pub(super) group: Arc<Group>,
     lifetime: Arc<Lifetime>,
-    ticket: Ticket,                 // of the stream
-    pending_since: Option<Instant>, // of the stream
+    ticket: Ticket, // of the stream
 }
 
 impl std::ops::Deref for GroupConsumer {
@@ -52,42 +47,11 @@ impl std::ops::Deref for GroupConsumer {
 }
 
 impl futures_core::Stream for GroupConsumer {
-    type Item = Result<Record>;
+    type Item = Result<GroupDelivery>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
-        let lend = this.group.options.commit_interval.is_some();
-        this.reader.poll_recv(&mut this.ticket, &mut this.pending_since, lend, cx)
-    }
-}
-
-/// One loop over a [`GroupConsumer`]. Dropping it returns the current message to the consumer,
-/// unless that message was committed. A loop that exits by `?`, `break`, a panic or cancellation
-/// therefore skips nothing.
-pub struct Records {
-    reader: Reader,
-    /// The consumer, until the first `recv` has checked that it still exists.
-    consumer: Option<Weak<Lifetime>>,
-}
-
-impl Records {
-    /// Marks the current message as processed and waits for the next one, like [`Reader::recv`].
-    /// The first call fails if the consumer has already been dropped.
-    pub async fn recv(&mut self) -> Option<Result<Record>> {
-        if self.consumer.take().is_some_and(|consumer| consumer.strong_count() == 0) {
-            let text = "the consumer was dropped before its first read; keep it in a variable";
-            return Some(Err(ErrorKind::Closed.because(text)));
-        }
-        self.reader.recv().await
-    }
-}
-
-impl Drop for Records {
-    fn drop(&mut self) {
-        let mut state = self.reader.0.state.lock();
-        let Some(id) = state.at_hand.take() else { return };
-        self.reader.return_unfinished(&mut state, id);
-        state.notify();
+        this.reader.poll_delivery(&mut this.ticket, cx)
     }
 }
 
@@ -114,8 +78,9 @@ impl GroupConsumer {
         options.consumer.reset.get_or_insert(Reset::Earliest);
         let reader = Reader::new(cluster, Some(name.into()), options.consumer.clone())?;
         reader.0.state.update(|state| {
-            state.auto_commit = options.commit_interval.is_some();
-            (state.commits, state.commit_start) = (state.auto_commit, true);
+            state.manual = options.commit_interval.is_none();
+            (state.commits, state.commit_start) = (!state.manual, true);
+            state.deadlines = Some(Deadlines::new(options.poll_interval));
             state.calls.concurrency = 1;
         });
         let group = Arc::new(Group {
@@ -134,14 +99,17 @@ impl GroupConsumer {
             group.clone(),
         )?;
         let (ending, committer) = (group.clone(), cluster.spawn(group.clone().commit_often()));
+        let needs_producers = cluster.handlers.subscribe();
         let end = |deadline, with_client| async move {
-            ending.finish_calls(if with_client { Instant::now() } else { deadline }).await;
+            let work_ends = if with_client { Instant::now() } else { deadline };
+            ending.finish_calls(work_ends, deadline).await;
+            drop(needs_producers);
             drop(committer);
             ending.give_up_all(deadline).await;
             member.close(deadline).await;
         };
         let lifetime = Lifetime::new(cluster, reader.on_shutdown(), end).into();
-        Ok(Self { reader, group, lifetime, ticket: Ticket::default(), pending_since: None })
+        Ok(Self { reader, group, lifetime, ticket: Ticket::default() })
     }
 
     // These two are not in `GroupOptions`, because a new field breaks a literal that lists them all.
@@ -153,23 +121,28 @@ impl GroupConsumer {
         self
     }
 
-    /// Sets whether a group with manual commits stores its start before its first commit. The
-    /// default is true. Turn it off for a group that never commits and wants only live messages.
+    /// Sets whether a group in manual mode stores its start before its first ack or commit. The
+    /// default is true.
     #[must_use]
     pub fn with_commit_start(self, commit_start: bool) -> Self {
         self.group.state().lock().commit_start = commit_start;
         self
     }
 
-    /// Starts a loop that redelivers its current message if it exits early. Calling `recv` on the
-    /// consumer itself does not: it always treats the previous message as processed.
+    /// Starts a loop over the group's messages. Ack each one after your work.
     pub fn records(&self) -> Records {
-        Records { reader: self.reader.clone(), consumer: Some(Arc::downgrade(&self.lifetime)) }
+        let consumer = Some(Arc::downgrade(&self.lifetime));
+        Records { reader: self.reader.clone(), consumer, ticket: Ticket::default() }
     }
 
-    /// Commits every message returned so far, including the current one, and waits until the commit
-    /// is durable. It fails if a transaction on those messages is open or has just been aborted.
-    /// It never covers a [handler](Self::handle) call that is still running.
+    /// Acks the message of the last read, commits all finished messages, and waits until the commit
+    /// is durable. It acks nothing while a [handler](Self::handle) runs, or in a rebalance callback.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`ErrorKind::Unfinished`] if a message of an earlier read has no ack, or if a
+    /// delivery was dropped. That message is then redelivered. A read that times out counts as the
+    /// last read. It also fails if a transaction on the messages is open or has just been aborted.
     ///
     /// It fails with `STALE_EPOCH` if the last message's partition was lost, or has moved because a
     /// rebalance reached its deadline. After a close, it works until another consumer takes over,
@@ -178,9 +151,9 @@ impl GroupConsumer {
         self.group.commit_returned().await
     }
 
-    /// Waits for running handlers, commits the processed messages and leaves the group. After 30
-    /// seconds, it cancels the handlers. A loop's current message is redelivered unless it was
-    /// committed. A consumer with static membership keeps its partitions until its session expires.
+    /// Waits for running handlers and their sends, commits the finished messages and leaves the
+    /// group. After 30 seconds, it cancels the handlers. A message without an ack is redelivered. A
+    /// consumer with static membership keeps its partitions until its session expires.
     pub async fn close(&self) {
         self.close_within(CLOSE_TIMEOUT).await;
     }

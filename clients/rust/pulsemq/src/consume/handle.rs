@@ -16,9 +16,16 @@ use crate::queue::Scopes;
 use crate::waiting::Guard;
 use crate::{Deserializer, Error, PayloadError, Record, Result};
 
+/// The most calls that may wait for their sends. The loop then starts no more until one has ended.
+const WAITING_CALLS_MAX: usize = 16_384;
+
 impl GroupConsumer {
     /// Runs a handler for each message until the consumer is closed. A message is finished only
     /// when its handler returns `Ok`.
+    ///
+    /// The message also waits for the sends that its handler has [submitted](crate::Producer::submit),
+    /// while the next call starts. If one fails and nobody has awaited it, the call has failed. This
+    /// doesn't cover a task that the handler spawns.
     ///
     /// Each partition's messages are handled in order, and several partitions can
     /// [run at a time](Self::with_concurrency). A rebalance or a close waits for the running calls,
@@ -31,8 +38,8 @@ impl GroupConsumer {
     /// [`ErrorKind::Handler`](crate::ErrorKind::Handler). The consumer stays open, and delivers that
     /// message again. Close it to commit the finished messages.
     ///
-    /// It also fails if the consumer cannot continue, or a partition needs a seek. Temporary
-    /// errors, gaps and deleted topics are only logged.
+    /// It also fails if the consumer cannot continue, or a partition needs a seek, or an earlier
+    /// read has no ack. Temporary errors, gaps and deleted topics are only logged.
     pub async fn handle<F, E>(&self, mut handler: impl FnMut(Record) -> F) -> Result<()>
     where
         F: Future<Output = Result<(), E>> + Send + 'static,
@@ -119,7 +126,6 @@ async fn catch_future_panic(
 struct Dispatcher<'a> {
     group: &'a Group,
     batch_size: usize,
-    pending_since: Option<Instant>,
 }
 
 /// The next call and its records, or `None` once the consumer is closed.
@@ -127,19 +133,18 @@ type Next = Result<Option<(Call, Vec<Record>)>>;
 
 impl<'a> Dispatcher<'a> {
     fn new(group: &'a Group, batch_size: usize) -> Result<Self> {
-        group.state().update(|state| {
-            require(!state.calls.looping, "the consumer already has a running handler")?;
-            (state.calls.looping, state.calls.failure) = (true, None);
-            // Like any read, this finishes the previous read's message.
-            state.process_at_hand();
-            (state.at_hand, state.last_read) = (None, None);
-            state.end_returned_loans(None);
-            Ok(Self { group, batch_size, pending_since: None })
-        })
+        let state = &mut group.state().lock();
+        require(!state.calls.looping, "the consumer already has a running handler")?;
+        let open = state.first_unacked("before handle", |_, p| p.waiting_calls == 0);
+        if let Some(e) = state.dropped.take().or(open) {
+            return Err(group.reader.fail_unfinished(state, e));
+        }
+        (state.calls.looping, state.calls.failure) = (true, None);
+        (state.at_hand, state.last_read) = (None, None);
+        Ok(Self { group, batch_size })
     }
 
     async fn next(&mut self) -> Next {
-        self.pending_since = None;
         self.group.state().wait(|state| self.try_next(state)).await
     }
 
@@ -147,7 +152,9 @@ impl<'a> Dispatcher<'a> {
         let (reader, now) = (&self.group.reader, Instant::now());
         state.away_since = None;
         while state.calls.failure.is_none() && !state.closed {
-            if state.calls.count() >= state.calls.concurrency {
+            if state.calls.count() >= state.calls.concurrency
+                || state.calls.waiting >= WAITING_CALLS_MAX
+            {
                 return None;
             }
             match reader.take(state, Some(now)) {
@@ -155,26 +162,19 @@ impl<'a> Dispatcher<'a> {
                 Some(Err(e)) if needs_decision(&e) => state.calls.failure = Some(e),
                 Some(Err(e)) if is_gap(&e) => log::warn!("{e}"),
                 Some(Err(_)) => {} // already logged
-                None => {
-                    if state.calls.count() == 0 && state.becomes_idle(&mut self.pending_since, now)
-                    {
-                        state.notify();
-                    }
-                    return None;
-                }
+                None => return None,
             }
         }
-        if state.calls.count() > 0 && !state.left {
+        if state.calls.count() + state.calls.waiting > 0 && !state.left {
             return None;
         }
         Some(state.calls.failure.take().or(state.failure.clone()).map_or(Ok(None), Err))
     }
 
     fn start_call(&self, state: &mut State, first: Record) -> (Call, Vec<Record>) {
-        let id = state.at_hand.take().expect("a record was just taken");
+        let id = state.at_hand.take().expect("a record was just taken").id;
         let mut batch = vec![first];
         state.fill_batch(id, &mut batch, self.batch_size);
-        state.read_is_idle = false;
         (Call::start(&self.group.reader, state, id, &batch[0]), batch)
     }
 }

@@ -211,7 +211,7 @@ async fn start_blocked_call(group: &GroupConsumer) -> super::calls::Call {
     let start = group.state().wait(|state| {
         state.away_since = None;
         let record = reader.take(state, None)?.unwrap();
-        let id = state.at_hand.take().unwrap();
+        let id = state.at_hand.take().unwrap().id;
         Some(super::calls::Call::start(reader, state, id, &record))
     });
     timeout(10 * SECOND, start).await.expect("expected a message")

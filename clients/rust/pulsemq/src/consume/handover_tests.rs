@@ -9,12 +9,12 @@ use tokio::time::{sleep, timeout};
 
 use super::fake_group::{FakeGroup, MOMENT, SECOND};
 use super::tests::next;
-use crate::{Code, GroupConsumer, GroupOptions, test_log};
+use crate::{Code, GroupConsumer, GroupOptions, Record, test_log};
 
 const MOVED: &str = "has moved before its messages were committed";
 const START_LOST: &str = "its start was not stored";
 
-fn manual() -> GroupOptions {
+pub fn manual() -> GroupOptions {
     GroupOptions { commit_interval: None, ..Default::default() }
 }
 
@@ -25,25 +25,17 @@ fn manual_from_latest() -> GroupOptions {
 }
 
 /// Reads as a bulk writer does, until a read times out.
-async fn collect(group: &GroupConsumer) {
-    group.recv().await.unwrap().unwrap();
-    while timeout(MOMENT, group.recv()).await.is_ok() {}
+pub async fn collect(group: &GroupConsumer) -> Vec<Record> {
+    let mut batch = vec![group.recv().await.unwrap().unwrap()];
+    while let Ok(record) = timeout(MOMENT, group.recv()).await {
+        batch.push(record.unwrap().unwrap());
+    }
+    batch
 }
 
 /// Polls the stream for a while, and expects no message.
 async fn poll_idle(group: &mut GroupConsumer, time: std::time::Duration) {
     assert!(timeout(time, poll_fn(|cx| Pin::new(&mut *group).poll_next(cx))).await.is_err());
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_message_in_progress_is_never_committed_by_a_timeout() {
-    let options = GroupOptions { poll_interval: SECOND, ..Default::default() };
-    let (broker, mut group) = FakeGroup::start(1, 2, options).await;
-    let _running = [next(&mut group).await, next(&mut group).await];
-    poll_idle(&mut group, 10 * SECOND).await;
-    group.close().await;
-    assert_eq!(broker.committed(0), 0);
-    assert_eq!(test_log::count("is reading ahead"), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -53,27 +45,28 @@ async fn a_rebalance_waits_for_the_messages_of_a_stream() {
     poll_idle(&mut group, MOMENT).await;
     broker.assign(0..0);
     poll_idle(&mut group, 10 * SECOND).await;
-    drop(running);
+    assert!(!broker.has_handed_over());
+    running.into_iter().for_each(crate::GroupDelivery::ack);
     poll_idle(&mut group, SECOND).await;
     assert!(broker.has_handed_over());
     assert_eq!(broker.committed(0), 2);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rebalance_waits_for_a_manual_commit_after_reads_that_timed_out() {
+async fn a_rebalance_waits_for_the_acks_after_reads_that_timed_out() {
     for first_batch in [false, true] {
         let (broker, group) = FakeGroup::start(1, 3, manual()).await;
         if !first_batch {
             group.commit().await.unwrap();
         }
-        collect(&group).await;
+        let batch = collect(&group).await;
         broker.assign(0..0);
         for _ in 0..50 {
             assert!(timeout(MOMENT, group.recv()).await.is_err());
         }
         sleep(10 * SECOND).await;
         assert!(!broker.has_handed_over(), "first batch: {first_batch}");
-        group.commit().await.unwrap();
+        group.ack_batch(&batch);
         sleep(SECOND).await;
         assert!(broker.has_handed_over());
         assert_eq!((broker.committed(0), test_log::count(MOVED)), (3, 0));
@@ -81,71 +74,47 @@ async fn a_rebalance_waits_for_a_manual_commit_after_reads_that_timed_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rebalance_does_not_wait_for_a_commit_that_may_never_come() {
-    for case in ["callback", "idle", "deadline"] {
-        for has_committed in [false, true] {
-            let mut options = manual();
-            if case == "callback" {
-                options.on_rebalance = Some(Arc::new(|_, _, _| {}));
-            }
-            let (broker, group) = FakeGroup::start(1, 3, options).await;
-            if has_committed {
-                group.commit().await.unwrap();
-            }
-            collect(&group).await;
-            broker.assign(0..0);
-            match case {
-                "idle" => assert!(timeout(2 * SECOND, group.recv()).await.is_err()),
-                "deadline" => sleep(46 * SECOND).await,
-                _ => sleep(SECOND).await,
-            }
-            assert!(broker.has_handed_over(), "{case}");
-            assert_eq!(broker.committed(0), 0, "{case}");
-            assert_eq!(test_log::count(MOVED), usize::from(has_committed), "{case}");
-            let delays = test_log::count("was delayed by messages that were not committed");
-            assert_eq!(delays, usize::from(case == "deadline"), "{case}");
-            test_log::take();
-            if case != "deadline" {
-                group.commit().await.unwrap(); // the application did nothing wrong
-            }
-        }
+async fn a_revoke_callback_can_ack_the_collected_messages() {
+    for acks in [false, true] {
+        let batch = Arc::new(std::sync::Mutex::new(Vec::new()));
+        let collected = batch.clone();
+        let flush: crate::OnRebalance = Arc::new(move |_, _, reader| {
+            reader.ack_batch(collected.lock().unwrap().iter().filter(|_| acks))
+        });
+        let options = GroupOptions { on_rebalance: Some(flush), ..manual() };
+        let (broker, group) = FakeGroup::start(1, 3, options).await;
+        *batch.lock().unwrap() = collect(&group).await;
+        broker.assign(0..0);
+        sleep(SECOND).await;
+        assert!(broker.has_handed_over());
+        assert_eq!(broker.committed(0), if acks { 3 } else { 0 });
+        assert_eq!(test_log::count(MOVED), usize::from(!acks));
+        test_log::take();
+        group.commit().await.unwrap();
     }
-}
-
-/// Its successor starts at the latest message, so a wait would make the group skip messages.
-#[tokio::test(start_paused = true)]
-async fn a_rebalance_does_not_wait_for_a_group_that_reads_only_live_messages() {
-    let (broker, group) = FakeGroup::start(1, 0, manual_from_latest()).await;
-    let group = group.with_commit_start(false);
-    sleep(SECOND).await;
-    broker.0.lock().records = 3;
-    collect(&group).await;
-    broker.assign(0..0);
-    sleep(SECOND).await;
-    assert!(broker.has_handed_over());
-    assert!(broker.0.lock().committed.is_empty());
-    group.commit().await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_poll_interval_runs_after_a_read_that_timed_out() {
     let options = GroupOptions { poll_interval: 2 * SECOND, ..manual() };
     let (broker, group) = FakeGroup::start(1, 3, options).await;
-    collect(&group).await;
+    group.ack_batch(&collect(&group).await);
     assert!(timeout(10 * SECOND, group.recv()).await.is_err());
     assert!(broker.0.lock().is_member, "a pending read stops the poll interval");
     sleep(3 * SECOND).await;
     assert!(!broker.0.lock().is_member);
     assert_eq!(test_log::count("did not poll or commit in time"), 1);
-    assert_eq!(group.recv().await.unwrap().unwrap().offset, 0);
+    broker.0.lock().records = 4;
+    assert_eq!(group.recv().await.unwrap().unwrap().offset, 3);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_commit_fails_if_its_batch_has_moved_although_the_last_read_timed_out() {
     for committed in [false, true] {
         let (broker, group) = FakeGroup::start(1, 3, manual()).await;
-        collect(&group).await;
+        let batch = collect(&group).await;
         if committed {
+            group.ack_batch(&batch);
             group.commit().await.unwrap();
         }
         broker.assign(0..0);
@@ -167,7 +136,10 @@ async fn a_commit_after_a_close_is_stored_or_fails() {
             options.on_rebalance = Some(Arc::new(|_, _, _| {}));
         }
         let (broker, group) = FakeGroup::start(1, 3, options).await;
-        collect(&group).await;
+        let batch = collect(&group).await;
+        group.ack_batch(&batch[..2]);
+        group.seek("t", 0, 2).unwrap();
+        group.recv().await.unwrap().unwrap();
         if case == "nothing new" {
             group.commit().await.unwrap();
         }
@@ -179,7 +151,7 @@ async fn a_commit_after_a_close_is_stored_or_fails() {
             let error = group.commit().await.err().map(|e| e.code());
             assert_eq!(error, (!stored).then_some(Code::STALE_EPOCH), "{case}");
         }
-        assert_eq!(broker.committed(0), if stored { 3 } else { 0 }, "{case}");
+        assert_eq!(broker.committed(0), if stored { 3 } else { 2 }, "{case}");
     }
 }
 
@@ -187,11 +159,10 @@ async fn a_commit_after_a_close_is_stored_or_fails() {
 async fn a_commit_after_a_close_skips_the_message_of_a_loop_that_exited() {
     let (broker, group) = FakeGroup::start(1, 3, manual()).await;
     let mut records = group.records();
-    for _ in 0..2 {
-        records.recv().await.unwrap().unwrap();
-    }
+    records.recv().await.unwrap().unwrap().ack();
+    let current = records.recv().await.unwrap().unwrap();
     group.close().await;
-    drop(records);
+    drop((current, records));
     group.commit().await.unwrap();
     assert_eq!(broker.committed(0), 1);
 }
@@ -215,17 +186,6 @@ async fn a_start_is_stored_unless_the_application_turns_that_off() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stored_start_does_not_make_a_rebalance_wait_for_a_commit() {
-    let (broker, group) = FakeGroup::start(1, 3, manual_from_latest()).await;
-    broker.0.lock().committed.insert(0, 0);
-    collect(&group).await;
-    broker.assign(0..0);
-    sleep(SECOND).await;
-    assert!(broker.has_handed_over());
-    assert_eq!(test_log::count(MOVED), 0);
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_group_that_stores_its_start_commits_a_gap_before_it_reports_it() {
     let (broker, group) = FakeGroup::start(1, 8, manual_from_latest()).await;
     broker.0.lock().committed.insert(0, 2);
@@ -235,7 +195,7 @@ async fn a_group_that_stores_its_start_commits_a_gap_before_it_reports_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_gap_is_not_committed_after_an_uncommitted_message() {
+async fn a_gap_is_not_committed_after_an_open_message() {
     let (broker, group) = FakeGroup::start(1, 3, manual_from_latest()).await;
     broker.0.lock().committed.insert(0, 2);
     collect(&group).await;

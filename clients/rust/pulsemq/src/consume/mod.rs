@@ -1,11 +1,15 @@
 //! Reading partitions in order, alone or as the member of a group.
 
+mod ack;
+#[cfg(test)]
+mod ack_tests;
 mod calls;
 mod commit;
 mod consumer;
 mod delivering;
+mod delivery;
 #[cfg(test)]
-mod fake_group;
+pub mod fake_group;
 mod fetcher;
 mod group;
 mod handle;
@@ -14,7 +18,7 @@ mod handle_tests;
 mod handover;
 #[cfg(test)]
 mod handover_tests;
-mod loans;
+mod open_set;
 mod prefetched;
 mod reader;
 mod rebalances;
@@ -25,6 +29,7 @@ mod tests;
 mod transaction;
 
 pub use consumer::Consumer;
-pub use group::{GroupConsumer, Records};
+pub use delivery::{GroupDelivery, Records};
+pub use group::GroupConsumer;
 pub use reader::Reader;
 pub use transaction::{AckedConsumer, StagedOffset};

@@ -5,7 +5,6 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::fetcher;
@@ -16,8 +15,8 @@ use crate::error::require;
 use crate::member::Requests;
 use crate::net::Cluster;
 use crate::starts::Starts;
-use crate::waiting::{Ticket, Watched};
-use crate::{ConsumerOptions, Error, ErrorKind, Record, Result, TopicPartition};
+use crate::waiting::{Guard, Ticket, Watched};
+use crate::{ConsumerOptions, Error, ErrorKind, Record, Result, Start, TopicPartition};
 
 /// What a reader has in common with its fetchers.
 pub struct Shared {
@@ -28,16 +27,12 @@ pub struct Shared {
     pub starts: Starts,
     pub room: Room,
     pub requests: Watched<Requests>,
-    /// Notified when a group with manual commits may have a start position to store.
-    pub starts_due: Notify,
 }
 
 impl Shared {
-    /// Records that the group commits, so that its start positions are stored from now on.
-    pub fn note_commit(&self, state: &mut State) {
-        if !std::mem::replace(&mut state.commits, true) {
-            self.starts_due.notify_one();
-        }
+    /// Returns whether the group stores its start even if the application never acks or commits.
+    pub fn stores_start(&self, state: &State) -> bool {
+        self.options.start != Start::Earliest && state.commit_start
     }
 }
 
@@ -54,7 +49,6 @@ impl Reader {
     ) -> Result<Self> {
         let starts = Starts::new(options.start);
         let (room, state) = (Room::new(&options)?, Watched::default());
-        let (requests, starts_due) = Default::default();
         Ok(Self(Arc::new(Shared {
             cluster: cluster.clone(),
             group,
@@ -62,8 +56,7 @@ impl Reader {
             state,
             starts,
             room,
-            requests,
-            starts_due,
+            requests: Watched::default(),
         })))
     }
 
@@ -72,50 +65,32 @@ impl Reader {
     ///
     /// An error with a [`notice`](crate::Error::notice) affects only one partition, and the
     /// consumer resumes by itself after a [temporary](crate::Error::temporary) one, so keep reading.
+    ///
+    /// In a consumer group, [`ack`](Self::ack) each message. The next call otherwise fails with
+    /// [`ErrorKind::Unfinished`], and the message is redelivered. To read on before you ack, set
+    /// [`commit_interval`](crate::GroupOptions::commit_interval) to `None`.
     pub async fn recv(&self) -> Option<Result<Record>> {
-        let (mut waiter, mut pending_since) = (self.0.state.watch(), None);
-        poll_fn(|cx| self.poll_recv(&mut waiter.ticket, &mut pending_since, false, cx)).await
+        let mut waiter = self.0.state.watch();
+        poll_fn(|cx| self.poll_recv(&mut waiter.ticket, None, cx)).await
     }
 
-    /// With `lend`, the record is [on loan](super::loans).
+    /// Makes one read. A group's stream passes `source`, which gets the record's partition and its
+    /// number of moves. Such a record doesn't block the next read, because its drop is noticed.
     pub(super) fn poll_recv(
         &self,
         ticket: &mut Ticket,
-        pending_since: &mut Option<Instant>,
-        lend: bool,
+        source: Option<&mut Option<(PartitionId, u64)>>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Record>>> {
         let budget = ready!(tokio::task::coop::poll_proceed(cx));
         let mut state = self.0.state.lock();
-        if state.calls.looping {
-            let text = "cannot read from a consumer while its handler is running";
-            budget.made_progress();
-            return Poll::Ready(Some(Err(ErrorKind::Invalid.because(text))));
-        }
-        state.process_at_hand();
-        let (before, now) = (state.at_hand.take(), self.0.group.is_some().then(Instant::now));
-        let mut item = self.take(&mut state, now);
-        state.end_returned_loans(item.is_none().then(|| cx.waker()));
-        if lend && let Some(id) = before {
-            state.warn_of_read_ahead(id);
-        }
-        if lend && let Some(Ok(record)) = &mut item {
-            state.lend(record);
-        }
-        if !state.auto_commit {
-            state.last_read = state.at_hand.or(state.last_read);
-        }
-        if before != state.at_hand {
-            state.notify();
-        }
-        state.away_since = now.filter(|_| item.is_some());
+        let item = match self.0.group {
+            Some(_) => self.read_in_group(&mut state, source),
+            None => self.take(&mut state, None),
+        };
         if item.is_none() && !state.closed {
-            if now.is_some_and(|now| state.becomes_idle(pending_since, now)) {
-                state.notify();
-            }
             return state.pending(ticket, cx);
         }
-        (*pending_since, state.read_is_idle) = (None, false);
         drop(state);
         budget.made_progress();
         if let Some(Ok(record)) = &item {
@@ -124,8 +99,46 @@ impl Reader {
         Poll::Ready(item)
     }
 
+    fn read_in_group(
+        &self,
+        state: &mut Guard<'_, State>,
+        source: Option<&mut Option<(PartitionId, u64)>>,
+    ) -> Option<Result<Record>> {
+        if state.calls.looping {
+            let text = "cannot read from a consumer while its handler is running";
+            return Some(Err(ErrorKind::Invalid.because(text)));
+        }
+        if state.closed {
+            return state.errors.pop_front().map(Err); // a commit still covers the last read
+        }
+        let (previous, now) = (state.at_hand.take(), Instant::now());
+        let item = match state.check_read(previous, now) {
+            Some(e) => Some(Err(self.fail_unfinished(state, e))),
+            None => self.take(state, Some(now)),
+        };
+        let id = state.at_hand.map(|read| read.id);
+        if let Some(source) = source {
+            *source = id.map(|id| (id, state.partitions[&id].moves));
+        } else if !state.manual
+            && let Some(read) = &mut state.at_hand
+        {
+            read.blocks_next = true;
+        }
+        if state.manual {
+            state.last_read = id.or(state.last_read);
+        }
+        if previous.map(|read| read.id) != id {
+            state.notify();
+        }
+        state.away_since = item.is_some().then_some(now);
+        item
+    }
+
     /// Returns the next record or error, if there is one. Only a group needs the time.
     pub(super) fn take(&self, state: &mut State, now: Option<Instant>) -> Option<Result<Record>> {
+        if let Some((deadlines, now)) = state.deadlines.as_mut().zip(now) {
+            deadlines.advance(now);
+        }
         if state.rewinding {
             self.rewind(state);
         }
@@ -142,19 +155,9 @@ impl Reader {
         item
     }
 
-    /// Moves a partition back, so that its unfinished records are read again.
-    pub(super) fn return_unfinished(&self, state: &mut State, id: PartitionId) {
-        if let Some(p) = state.partitions.get_mut(&id)
-            && p.position.offset != p.processed.offset
-        {
-            p.move_to(p.processed, false);
-            state.stop(id);
-            self.start(state, id);
-        }
-    }
-
     /// Moves the read position of a partition and discards its prefetched messages. This also
-    /// restarts a stopped partition. A group's committed offset never moves backward.
+    /// restarts a stopped partition. In a group, acks of the partition's earlier messages then do
+    /// nothing. A group's committed offset never moves backward.
     pub fn seek(&self, topic: &str, partition: u32, offset: i64) -> Result<()> {
         require(offset >= 0, "the offset must not be negative")?;
         // It may have stopped at a namesake.
@@ -164,12 +167,11 @@ impl Reader {
         if let Some(p) = state.touch(id) {
             p.place.topic_id = known.map_or(p.place.topic_id, |topic| topic.id);
             p.move_to(at(offset), false);
-            (p.acks, p.unstored_start) =
-                (Acks::starting_at(offset), p.unstored_start.min(Some(offset)));
-            p.loans.clear();
+            p.acks = Acks::starting_at(offset);
         }
         state.stop(id);
         self.start(&mut state, id);
+        state.notify();
         Ok(())
     }
 

@@ -1,10 +1,18 @@
 //! Running the application's rebalance callback where it cannot block the client.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
 
 use crate::waiting::Watched;
+
+thread_local!(static IN_CALLBACK: Cell<bool> = const { Cell::new(false) });
+
+/// Returns whether this thread is running a rebalance callback.
+pub fn in_callback() -> bool {
+    IN_CALLBACK.get()
+}
 
 /// Runs calls in order on tokio's blocking pool.
 ///
@@ -20,6 +28,7 @@ struct Turns {
 }
 
 impl Rebalances {
+    /// Queues a call, which must not panic.
     pub fn push(&self, runtime: &Handle, call: impl FnOnce() + Send + 'static) {
         let turns = self.0.clone();
         let turn = turns.update(|t| {
@@ -28,6 +37,11 @@ impl Rebalances {
         });
         runtime.spawn(async move {
             turns.until(|t| t.returned == turn).await;
+            let call = || {
+                IN_CALLBACK.set(true);
+                call();
+                IN_CALLBACK.set(false);
+            };
             _ = tokio::task::spawn_blocking(call).await;
             turns.update(|t| t.returned += 1);
         });

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::Range;
-use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::ack::{Deadlines, Read};
 use super::calls::Calls;
 use super::delivering::Delivering;
-use super::loans::Lender;
+use super::open_set::{OpenSet, Run};
 use super::prefetched::Prefetched;
 use super::transaction::Acks;
 use crate::net::Place;
@@ -16,9 +16,6 @@ use crate::protocol::CommitOffsetItem;
 use crate::records::Batch;
 use crate::waiting::Task;
 use crate::{Error, Record, Result, TopicPartition};
-
-/// A read that has been pending for this long shows that the application is not about to commit.
-pub const IDLE_READ: Duration = Duration::from_secs(1);
 
 /// An offset with the leader epoch of the record before it; -1 is unknown.
 #[derive(Clone, Copy)]
@@ -44,28 +41,37 @@ pub struct Partition {
     pub place: Place,
     pub owner_epoch: i64,   // the right of a group's member to commit
     pub position: Position, // to be returned
-    pub processed: Position,
+    /// In a group, the messages that were returned and are neither finished nor in a transaction.
+    pub open: OpenSet,
+    /// Counts the seeks and rewinds, each of which ends the earlier deliveries and handler calls.
+    pub moves: u64,
+    /// The handler calls that have returned, and wait for their sends.
+    pub waiting_calls: usize,
     pub committed: Option<i64>, // once it is taken over
     pub from_earliest: bool,    // it wants the earliest record, and has read none yet
     pub paused: bool,
     pub fetching: bool, // it needs buffer space, unlike a partition that waits for pushes
     pub prefetched: Prefetched,
-    pub last_returned: i64, // the offset of a record that only a gap separates from `position`
-    pub unstored_start: Option<i64>, // with manual commits, the offset where it began
-    pub held: bool,         // by the group, which is about to read it or to give it up
+    pub held: bool, // by the group, which is about to read it or to give it up
     pub fetcher: Option<Task>,
     pub acks: Acks,
-    pub loans: BTreeMap<u64, i64>, // the offset of each loan
+    /// A transaction, and an unfinished message that it would skip although it is no longer open.
+    pub skipped: Option<(u64, i64)>,
     returned: Range<i64>, // the offsets that were returned, and are not going to be read again
     touched: bool,
     queued: bool, // in `State::ready`
 }
 
 impl Partition {
+    /// Returns the position of the first open message, or the read position if there is none.
+    pub fn first_open(&self) -> Position {
+        self.open.first().map_or(self.position, |run| run.start)
+    }
+
     /// Returns the position before which the application has finished every message.
     pub fn committable(&self) -> Position {
-        let lent = self.loans.values().copied().min();
-        lent.filter(|offset| *offset < self.processed.offset).map_or(self.processed, at)
+        let (open, staged) = (self.first_open(), self.acks.staged.first());
+        staged.map(|run| run.start).filter(|staged| staged.offset < open.offset).unwrap_or(open)
     }
 
     /// Returns whether no successful commit covers a record that was returned.
@@ -84,30 +90,54 @@ impl Partition {
         }
     }
 
+    /// Continues reading at a position, and forgets all open messages without finishing them.
     pub fn move_to(&mut self, position: Position, from_earliest: bool) {
-        (self.position, self.processed, self.from_earliest) = (position, position, from_earliest);
-        self.last_returned = -1;
+        self.forget_from(0);
+        self.read_from(position);
+        self.from_earliest = from_earliest;
+        self.moves += 1;
+    }
+
+    /// Continues reading at a position. The open messages before it stay open.
+    pub fn read_from(&mut self, position: Position) {
+        self.forget_from(position.offset);
+        self.acks.staged.remove(position.offset..i64::MAX);
+        self.position = position;
         self.returned.end = self.returned.end.min(position.offset);
     }
 
-    /// Returns the next record of the current batch.
-    pub fn next_decoded(&mut self) -> Option<Record> {
+    fn forget_from(&mut self, offset: i64) {
+        if let Some((transaction, first)) = self.acks.open.zip(self.open.first_from(offset))
+            && self.acks.staged.first_from(first.start.offset).is_some()
+        {
+            self.skipped = Some((transaction, first.start.offset));
+        }
+        self.open.remove(offset..i64::MAX);
+    }
+
+    /// Returns the next record of the current batch. With a deadline, the record becomes open.
+    fn next_decoded(&mut self, due: Option<Instant>) -> Option<Record> {
         while let Some(record) = self.prefetched.records.pop_front() {
             if record.offset >= self.position.offset {
                 let epoch = self.prefetched.batch_end.map_or(-1, |end| end.epoch);
-                self.position = Position { offset: record.offset + 1, epoch };
-                self.last_returned = record.offset;
+                let end = Position { offset: record.offset + 1, epoch };
+                if let Some(due) = due {
+                    let after_gap = record.offset > self.position.offset;
+                    let start = if after_gap { at(record.offset) } else { self.position };
+                    self.open.add(Run { start, end, due });
+                }
+                self.position = end;
                 if self.returned.is_empty() {
                     self.returned.start = record.offset;
                 }
-                self.returned.end = self.position.offset;
+                self.returned.end = end.offset;
                 return Some(record);
             }
         }
         None
     }
 
-    /// Moves past any gap after the returned records. It counts as processed once they do.
+    /// Moves past any gap after the returned records. A commit passes it once they are finished.
     pub fn skip_gap(&mut self) {
         if !self.prefetched.records.is_empty() {
             return;
@@ -116,9 +146,6 @@ impl Partition {
         if let Some(end) = self.prefetched.batch_end
             && end.offset > self.position.offset
         {
-            if self.processed.offset == self.position.offset {
-                self.processed = end;
-            }
             self.position = end;
         }
     }
@@ -131,15 +158,16 @@ pub struct State {
     ready: VecDeque<PartitionId>,
     turn_bytes: usize, // decoded in this turn
     pub errors: VecDeque<Error>,
-    /// Of what was returned last, until more is asked for.
-    pub at_hand: Option<PartitionId>,
-    /// With manual commits, the partition of the last record. An empty read doesn't reset it,
-    /// but a rebalance that ends before its deadline does.
+    /// The message of the last read, unless that returned none.
+    pub at_hand: Option<Read>,
+    /// In manual mode, the partition of the last record. An empty read doesn't reset it.
     pub last_read: Option<PartitionId>,
+    /// The error for a delivery that was dropped without an ack, until a read or commit returns it.
+    pub dropped: Option<Error>,
+    /// Only a group has deadlines and open messages.
+    pub deadlines: Option<Deadlines>,
     /// Since when it is the application's turn; none while it waits for records.
     pub away_since: Option<Instant>,
-    /// Whether the current read has been pending for [`IDLE_READ`].
-    pub read_is_idle: bool,
     pub closed: bool,
     /// The error that has closed the consumer.
     pub failure: Option<Error>,
@@ -148,8 +176,8 @@ pub struct State {
     /// A close has given up the partitions. They remain here only for a later commit.
     pub left: bool,
     pub calls: Calls,
-    pub auto_commit: bool,
-    /// Whether the group is known to commit. Until then, the client commits at most its start.
+    pub manual: bool,
+    /// Whether the group is known to ack or commit. Until then, the client commits at most its start.
     pub commits: bool,
     /// Whether the group stores its start before it is known to commit.
     pub commit_start: bool,
@@ -157,7 +185,6 @@ pub struct State {
     /// A transaction did not commit, so the next poll must rewind its partitions.
     pub rewinding: bool,
     pub subscriptions: HashMap<u32, Delivering>, // by node
-    pub lender: Lender,
     by_name: HashMap<TopicPartition, PartitionId>,
     /// The partitions that may need a commit, so that a commit does not visit the idle ones.
     touched: Vec<PartitionId>,
@@ -172,19 +199,19 @@ impl State {
             place,
             owner_epoch,
             position: at(-1),
-            processed: at(-1),
+            open: OpenSet::default(),
+            moves: 0,
+            waiting_calls: 0,
             committed: None,
             from_earliest: false,
             paused: false,
             fetching: false,
             prefetched: Prefetched::default(),
-            last_returned: -1,
-            unstored_start: None,
             queued: false,
             held: false,
             fetcher: None,
             acks: Acks::default(),
-            loans: BTreeMap::new(),
+            skipped: None,
             returned: 0..0,
             touched: false,
         };
@@ -193,9 +220,11 @@ impl State {
 
     pub fn remove(&mut self, id: PartitionId) -> Option<TopicPartition> {
         let p = self.partitions.remove(&id)?;
-        if self.last_read == Some(id) && !p.has_uncommitted() {
-            self.last_read = None;
+        if !p.has_uncommitted() {
+            self.last_read.take_if(|last| *last == id);
+            self.at_hand.take_if(|read| read.id == id);
         }
+        self.calls.waiting -= p.waiting_calls;
         let name = p.place.name;
         self.by_name.remove(&name);
         self.calls.cancel(&name);
@@ -227,11 +256,16 @@ impl State {
             self.partitions.get_mut(id).is_some_and(|p| {
                 p.skip_gap();
                 let behind = p.committed.is_some_and(|done| done < p.position.offset);
-                p.touched = behind || p.acks.block_commits();
+                p.touched = behind || !p.open.is_empty() || p.acks.block_commits();
                 p.touched
             })
         });
         self.touched.clone()
+    }
+
+    /// Returns the partitions that may have uncommitted messages.
+    pub fn touched(&self) -> impl Iterator<Item = (PartitionId, &Partition)> {
+        self.touched.iter().filter_map(|id| Some((*id, self.partitions.get(id)?)))
     }
 
     pub fn select(&self, chosen: impl Fn(&Partition) -> bool) -> Vec<PartitionId> {
@@ -275,21 +309,13 @@ impl State {
         self.close();
     }
 
-    /// Notes that a read is still pending, and returns whether that has just made it idle.
-    pub fn becomes_idle(&mut self, pending_since: &mut Option<Instant>, now: Instant) -> bool {
-        now - *pending_since.get_or_insert(now) >= IDLE_READ
-            && !std::mem::replace(&mut self.read_is_idle, true)
-    }
-
-    /// Counts what is at hand as processed; false when its partition is lost.
-    pub fn process_at_hand(&mut self) -> bool {
-        self.at_hand.is_none_or(|id| {
-            self.partitions.get_mut(&id).map(|p| p.processed = p.position).is_some()
-        })
+    fn due(&self) -> Option<Instant> {
+        self.deadlines.as_ref().map(|deadlines| deadlines.current)
     }
 
     /// Returns the next record or error, if there is one. A turn lasts about `turn_bytes_max`.
     pub fn take(&mut self, turn_bytes_max: usize) -> Option<Result<Record>> {
+        let due = self.due();
         loop {
             let id = *self.ready.front()?;
             let readable = |p: &&mut Partition| !p.paused && !self.calls.has(&p.place.name);
@@ -300,8 +326,8 @@ impl State {
             if !std::mem::replace(&mut p.touched, true) {
                 self.touched.push(id);
             }
-            if let Some(record) = p.next_decoded() {
-                self.at_hand = Some(id);
+            if let Some(record) = p.next_decoded(due) {
+                self.at_hand = Some(Read { id, offset: record.offset, blocks_next: false });
                 return Some(Ok(record));
             }
             p.skip_gap();
@@ -319,7 +345,7 @@ impl State {
                 }
             } else if let Some(e) = p.prefetched.take_error() {
                 if let Some(offset) = e.notice().and_then(|notice| notice.goes_on_at) {
-                    p.move_to(at(offset), false);
+                    p.read_from(at(offset));
                     p.committed = p.committed.min(Some(offset));
                     p.acks.floor = p.acks.floor.min(offset);
                 }
@@ -333,11 +359,12 @@ impl State {
     /// Adds a partition's buffered records to a batch, up to `size`, and ends the partition's turn.
     pub fn fill_batch(&mut self, id: PartitionId, batch: &mut Vec<Record>, size: usize) {
         self.end_turn();
+        let due = self.due();
         let Some(p) = self.partitions.get_mut(&id) else { return };
         loop {
             let room = size - batch.len();
             batch.reserve(room.min(p.prefetched.records.len()));
-            batch.extend(std::iter::from_fn(|| p.next_decoded()).take(room));
+            batch.extend(std::iter::from_fn(|| p.next_decoded(due)).take(room));
             if batch.len() == size {
                 return;
             }

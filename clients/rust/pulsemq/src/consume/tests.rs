@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::net::fake::{Call, Fake, batch};
 use crate::protocol::*;
-use crate::{Consumer, ConsumerOptions, GroupConsumer, GroupOptions, Message, Record};
+use crate::{Consumer, ConsumerOptions, GroupConsumer, GroupDelivery, GroupOptions, Message};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -200,11 +200,14 @@ async fn member(records: i64, options: GroupOptions) -> (Fake, GroupConsumer) {
         .await
         .respond(&FetchOffsetsResponse { items, ..Default::default() });
     let batches = (0..records).flat_map(|offset| batch(offset, &Message::new("t", "v"))).collect();
-    fake.next::<FetchRequest>().await.respond(&FetchResponse { batches, ..Default::default() });
+    let response = FetchResponse { batches, high_watermark: records + 1, ..Default::default() };
+    if records > 0 {
+        fake.next::<FetchRequest>().await.respond(&response);
+    }
     (fake, group)
 }
 
-pub async fn next(group: &mut GroupConsumer) -> Record {
+pub async fn next(group: &mut GroupConsumer) -> GroupDelivery {
     poll_fn(|cx| Pin::new(&mut *group).poll_next(cx)).await.unwrap().unwrap()
 }
 
@@ -212,37 +215,6 @@ async fn committed(fake: &Fake) -> i64 {
     let call = fake.next::<CommitOffsetRequest>().await;
     call.respond(&CommitOffsetResponse { items: vec![Default::default()], ..Default::default() });
     call.request::<CommitOffsetRequest>().items[0].offset
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_stream_that_reads_ahead_commits_only_finished_messages() {
-    let (fake, mut group) = member(3, Default::default()).await;
-    let (first, second, third) =
-        (next(&mut group).await, next(&mut group).await, next(&mut group).await);
-    tokio::spawn(async move { next(&mut group).await });
-    drop((first, third));
-    assert_eq!(committed(&fake).await, 1);
-    drop(second);
-    assert_eq!(committed(&fake).await, 3);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_canceled_pipeline_commits_none_of_its_messages() {
-    let (fake, mut group) = member(4, Default::default()).await;
-    next(&mut group).await;
-    drop([next(&mut group).await, next(&mut group).await, next(&mut group).await]);
-    drop(group);
-    assert_eq!(committed(&fake).await, 1);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_cached_message_delays_commits_until_an_explicit_commit() {
-    let (fake, mut group) = member(2, Default::default()).await;
-    let _first = next(&mut group).await;
-    let _second = next(&mut group).await;
-    assert!(timeout(3 * SECOND, committed(&fake)).await.is_err());
-    assert_eq!(tokio::join!(group.commit(), committed(&fake)).1, 2);
-    assert!(group.group.state().lock().unsettled().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -256,7 +228,7 @@ async fn records_of_a_dropped_consumer_fail_and_then_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_gap_is_committed_before_it_is_reported_unless_a_message_is_uncommitted() {
+async fn a_gap_is_committed_before_it_is_reported_unless_a_message_is_open() {
     for records in [0, 1] {
         let (fake, group) =
             member(records, GroupOptions { commit_interval: None, ..Default::default() }).await;
@@ -277,7 +249,7 @@ async fn a_gap_is_committed_before_it_is_reported_unless_a_message_is_uncommitte
 #[tokio::test(start_paused = true)]
 async fn a_member_returns_nothing_after_its_session_has_expired() {
     let (_fake, group) = member(2, Default::default()).await;
-    group.recv().await.unwrap().unwrap();
+    group.ack(&group.recv().await.unwrap().unwrap());
     // One poll moves the clock without running any other task, as a suspension does.
     let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
     _ = std::pin::pin!(tokio::time::advance(31 * SECOND)).poll(&mut cx);
@@ -299,7 +271,7 @@ async fn a_group_without_commit_start_stores_its_start_only_if_it_has_committed_
                 FetchOffsetsResponse { items: vec![Default::default()], ..Default::default() };
             response.items[0].committed = offset;
             fake.next::<FetchOffsetsRequest>().await.respond(&response);
-            let stored = timeout(SECOND, committed(&fake)).await.ok();
+            let stored = timeout(2 * SECOND, committed(&fake)).await.ok();
             assert_eq!(stored, (offset >= 0).then_some(0));
         }
     }

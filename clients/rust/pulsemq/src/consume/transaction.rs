@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use super::ack::unfinished;
 use super::group::Group;
+use super::open_set::OpenSet;
 use super::state::{Partition, PartitionId, Position, State, at};
 use super::{GroupConsumer, Reader};
 use crate::error::{check, exactly};
@@ -23,13 +25,13 @@ pub struct Acks {
     pub floor: i64,
     /// The ID of the open transaction.
     pub open: Option<u64>,
-    /// The last record of a transaction that did not commit, or -1 if it had none here. The next
-    /// poll rewinds.
-    failed: Option<i64>,
+    /// The records that it has acknowledged.
+    pub staged: OpenSet,
+    /// A transaction did not commit, so the next read returns to the first open record. Until then,
+    /// only another transaction can finish it.
+    pub rewind: bool,
     /// The offset of a transaction that may have committed, which only the broker knows.
     pub in_doubt: Option<i64>,
-    /// Whether the ack of a record that already counted as processed has been logged.
-    warned: bool,
 }
 
 impl Acks {
@@ -37,25 +39,9 @@ impl Acks {
         Self { floor, ..Self::default() }
     }
 
-    /// Returns whether committing the processed offset could skip a transaction's record.
+    /// Returns whether a transaction's records can't be committed outside a transaction.
     pub fn block_commits(&self) -> bool {
-        self.open.is_some() || self.failed.is_some()
-    }
-}
-
-impl Partition {
-    /// Returns the offset at which reading continues after an abort.
-    pub fn resume_offset(&self) -> i64 {
-        self.acks.floor.max(self.committed.unwrap_or(-1).min(self.processed.offset))
-    }
-
-    /// Returns the last record of an aborted transaction, unless it has since been committed.
-    fn awaited_retry(&self) -> Option<i64> {
-        self.acks.failed.filter(|failed| *failed >= self.resume_offset())
-    }
-
-    fn fail_at(&mut self, offset: i64) {
-        self.acks.failed = Some(self.awaited_retry().map_or(offset, |first| first.min(offset)));
+        self.open.is_some() || self.rewind
     }
 }
 
@@ -74,18 +60,14 @@ pub struct StagedOffset {
 pub struct AckedConsumer(Arc<Group>);
 
 impl AckedConsumer {
-    /// Makes the next poll rewind every partition that has unprocessed records. An aborted
+    /// Makes the next poll rewind every partition that has open records. An aborted
     /// transaction's closure may have failed before it acknowledged them. A partition with an open
     /// transaction is left to that transaction.
     pub fn rewind_unprocessed(self) {
-        let auto_commit = self.0.options.commit_interval.is_some();
         self.0.state().update(|state| {
-            for id in state.select(|_| true) {
-                let Some(p) = state.touch(id) else { continue };
-                let done = if auto_commit { p.processed.offset } else { p.resume_offset() };
-                if !p.acks.block_commits() && p.position.offset > done {
-                    p.fail_at(-1); // no record has failed, so any of them can be acknowledged
-                    state.rewinding = true;
+            for p in state.partitions.values_mut() {
+                if p.acks.open.is_none() && !p.open.is_empty() {
+                    (p.acks.rewind, state.rewinding) = (true, true);
                 }
             }
         });
@@ -119,48 +101,48 @@ impl GroupConsumer {
         let reject = |why| fail(Code::INVALID_TRANSACTION_STATE, why);
         let state = &mut *self.group.state().lock();
         state.away_since = state.away_since.and(Some(Instant::now()));
-        self.group.reader.0.note_commit(state);
+        state.commits = true;
         let id = state.find(&TopicPartition { topic: topic.clone(), partition: *partition });
         let Some((id, p)) = id.zip(id.and_then(|id| state.touch(id))) else {
             return fail(Code::STALE_EPOCH, "the consumer does not own the partition");
         };
-        let own = offsets.iter().position(|o| o.id == id && Arc::ptr_eq(&o.group, &self.group));
-        let staged = own.filter(|_| p.acks.open.is_some()).map_or(-1, |i| offsets[i].next.offset);
-        if *offset < p.acks.floor {
-            return reject("the consumer has already committed or skipped it");
-        } else if *offset >= p.position.offset {
-            return reject("the consumer has moved back, and will deliver the record again");
-        } else if p.acks.open.is_some_and(|open| open != transaction) {
-            p.fail_at(*offset);
-            state.rewinding = true;
+        if p.acks.open.is_some_and(|open| open != transaction) {
+            p.acks.rewind = true;
             return reject(
                 "another transaction is open on the partition; keep its records in order",
             );
-        } else if p.acks.in_doubt.is_some() {
+        } else if p.acks.staged.get(*offset).is_some() {
+            return Ok(());
+        } else if *offset < p.acks.floor {
+            return reject("the consumer has already committed or skipped it");
+        } else if *offset >= p.position.offset {
+            return reject("the consumer has moved back, and will deliver the record again");
+        }
+        let Some(run) = p.open.get(*offset) else {
+            return reject("an ack or its handler has finished it, so an abort can't redeliver it");
+        };
+        if p.acks.in_doubt.is_some() {
             return reject("the outcome of an earlier transaction is unknown; call recv again");
-        } else if p.awaited_retry().is_some_and(|failed| *offset > failed && staged <= failed) {
+        } else if p.acks.rewind && p.open.first_below(*offset).is_some() {
             return reject("the transaction for an earlier record was aborted; call recv again");
         }
-        let auto_commit = self.group.options.commit_interval.is_some();
-        if auto_commit
-            && *offset < p.processed.offset
-            && !std::mem::replace(&mut p.acks.warned, true)
-        {
-            log::warn!(
-                "a transaction acked a record after a later recv, so its offset is also committed \
-                 automatically; set commit_interval to None to collect several records"
-            );
-        }
-        p.acks.open = Some(transaction);
-        if *offset >= staged {
-            p.skip_gap();
-            let next = if *offset == p.last_returned { p.position } else { at(offset + 1) };
-            let (group, place, owner_epoch) = (self.group.clone(), p.place.clone(), p.owner_epoch);
-            match own {
-                Some(i) => offsets[i].next = next,
-                None => {
-                    offsets.push(StagedOffset { group, id, place, owner_epoch, transaction, next })
-                }
+        let is_first = p.acks.open.replace(transaction).is_none(); // also after a seek
+        p.open.remove(*offset..offset + 1);
+        p.acks.staged.add(run);
+        match offsets.iter_mut().find(|o| o.id == id && Arc::ptr_eq(&o.group, &self.group)) {
+            Some(own) if is_first || run.end.offset > own.next.offset => own.next = run.end,
+            Some(_) => {}
+            None => {
+                let (group, place, owner_epoch) =
+                    (self.group.clone(), p.place.clone(), p.owner_epoch);
+                offsets.push(StagedOffset {
+                    group,
+                    id,
+                    place,
+                    owner_epoch,
+                    transaction,
+                    next: run.end,
+                });
             }
         }
         Ok(())
@@ -168,6 +150,34 @@ impl GroupConsumer {
 }
 
 impl StagedOffset {
+    /// Fails if the offset would pass an unfinished record. It first waits for the sends of the
+    /// partition's earlier handler calls, whose records are open until then.
+    pub async fn prepare(&mut self) -> Result<()> {
+        let Self { group, id, transaction, next, .. } = self;
+        let checked = group.state().wait(|state| {
+            let Some(p) = state.partitions.get_mut(id) else {
+                let stale = ErrorKind::Refused(Code::STALE_EPOCH);
+                return Some(Err(stale.because("the consumer no longer owns the partition")));
+            };
+            let open = p.open.first_below(next.offset);
+            if open.is_some() && p.waiting_calls > 0 {
+                return None;
+            }
+            let skipped = p.skipped.filter(|(by, _)| by == transaction).map(|(_, offset)| offset);
+            if let Some(offset) = skipped.or(open) {
+                let when = "before a transaction that acks a later message";
+                let advice = "Add tx.ack_record(&group, &record) for each message";
+                return Some(Err(unfinished(&p.place.name, offset, when, advice)));
+            }
+            p.skip_gap();
+            if p.acks.open == Some(*transaction) && p.first_open().offset > next.offset {
+                *next = p.first_open();
+            }
+            Some(Ok(()))
+        });
+        checked.await
+    }
+
     /// Writes the offset. It takes effect when the transaction commits.
     pub async fn write(self, cluster: Arc<Cluster>, reference: TransactionRef) -> Result<()> {
         let (topic_id, partition) = self.place.key();
@@ -205,17 +215,15 @@ impl StagedOffset {
             p.acks.open = None;
             if committed {
                 (p.acks.floor, p.committed) = (offset, p.committed.max(Some(offset)));
-                for position in [&mut p.processed, &mut p.position] {
-                    if position.offset < offset {
-                        *position = self.next;
-                    }
+                p.acks.staged = OpenSet::default();
+                if p.position.offset < offset {
+                    p.position = self.next;
                 }
             } else {
-                p.acks.in_doubt = in_doubt.then_some(offset);
-                p.fail_at(offset - 1);
-                self.group.reader.0.starts_due.notify_one();
+                (p.acks.in_doubt, p.acks.rewind) = (in_doubt.then_some(offset), true);
+                p.open.append(&mut p.acks.staged);
             }
-            state.rewinding |= p.acks.failed.is_some();
+            state.rewinding |= p.acks.rewind;
         });
     }
 }
@@ -225,11 +233,12 @@ impl Reader {
     /// handler call is moved when that call ends.
     pub(super) fn rewind(&self, state: &mut State) {
         state.rewinding = false;
-        let has_failed = |p: &Partition| p.acks.failed.is_some() && p.acks.open.is_none();
+        let has_failed = |p: &Partition| p.acks.rewind && p.acks.open.is_none();
         for id in state.select(|p| has_failed(p) && !state.calls.has(&p.place.name)) {
             state.partitions.entry(id).and_modify(|p| {
-                p.move_to(at(p.resume_offset()), false);
-                p.acks.failed = None;
+                let first = Some(p.first_open()).filter(|first| first.offset >= p.acks.floor);
+                p.move_to(first.unwrap_or(at(p.acks.floor)), false);
+                p.acks.rewind = false;
                 if p.acks.in_doubt.is_some() {
                     p.committed = None; // the fetcher asks the broker
                 }

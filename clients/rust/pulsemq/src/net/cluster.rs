@@ -88,6 +88,9 @@ struct State {
 pub struct Cluster {
     pub runtime: Handle,
     pub lifetime: Lifetime,
+    /// Each group consumer and worker subscribes until its handlers have ended. A client's close
+    /// keeps its producers open until then.
+    pub handlers: tokio::sync::watch::Sender<()>,
     pub names: Names,
     pub failures: ClientFailures,
     pub(super) dialer: Arc<Dialer>,
@@ -113,6 +116,7 @@ impl Cluster {
         let made = Arc::new_cyclic(|this| Self {
             runtime,
             lifetime,
+            handlers: Default::default(),
             names,
             failures: ClientFailures::default(),
             dialer,

@@ -21,7 +21,7 @@ pub struct Part {
 }
 
 /// A future for the result of a buffered message. The message is sent whether or not you await it.
-/// If it fails and you don't await it, the next flush or close fails.
+/// If it fails and you don't await it, its handler call fails, or else the next flush or close.
 pub struct Delivery {
     outcome: Arc<Outcome>,
     index: usize,

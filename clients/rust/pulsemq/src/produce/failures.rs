@@ -112,6 +112,10 @@ pub struct FailedBatch {
 }
 
 impl FailedBatch {
+    pub fn is_received(&self, index: usize) -> bool {
+        self.received[index]
+    }
+
     /// Notes that the application has received the error of a message.
     pub fn receive(&mut self, index: usize) {
         let (mut entries, key) =

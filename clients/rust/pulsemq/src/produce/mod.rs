@@ -8,6 +8,9 @@ mod flush_tests;
 mod linger;
 mod producer;
 mod sender;
+mod sends;
+#[cfg(test)]
+mod sends_tests;
 #[cfg(test)]
 mod tests;
 mod timers;
@@ -15,3 +18,4 @@ mod timers;
 pub use delivery::Delivery;
 pub use failures::ClientFailures;
 pub use producer::Producer;
+pub use sends::Sends;

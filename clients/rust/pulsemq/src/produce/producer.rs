@@ -9,7 +9,8 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 use super::buffer::{Buffer, PendingBatch, Queue, Route};
-use super::{Delivery, sender, timers};
+use super::delivery::Outcome;
+use super::{Delivery, Sends, sender, timers};
 use crate::error::require;
 use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::net::{Cluster, Role, Topic};
@@ -45,6 +46,8 @@ pub struct Producer {
     shared: Arc<Shared>,
     lifetime: Arc<Lifetime>,
     partitioner: Option<Arc<Partitioner>>,
+    /// Whether a send belongs to the handler call that starts it.
+    joins_handlers: bool,
 }
 
 enum Attempt {
@@ -76,8 +79,12 @@ impl Producer {
             buffer.abandon(e);
             buffer.wake_all();
         };
-        let lifetime = Lifetime::new(cluster, fail, |deadline, _| async move {
-            let Shared { buffer, .. } = &*ending;
+        let lifetime = Lifetime::new(cluster, fail, |deadline, with_client| async move {
+            let Shared { cluster, buffer, .. } = &*ending;
+            if with_client {
+                buffer.lock().end_lingers();
+                _ = timeout_at(deadline, cluster.handlers.closed()).await;
+            }
             buffer.lock().closed = Some(ErrorKind::Closed.because("the producer is closed"));
             buffer.lock().end_lingers();
             buffer.lock().wake_all();
@@ -86,13 +93,13 @@ impl Producer {
             buffer.update(|buffer| buffer.abandon(ErrorKind::Closed.because(text)));
             drop(timers);
         });
-        Ok(Self { shared, lifetime: lifetime.into(), partitioner: None })
+        Ok(Self { shared, lifetime: lifetime.into(), partitioner: None, joins_handlers: true })
     }
 
-    /// Keeps the producer's failures out of the client's close.
+    /// Keeps the producer's failures out of the client's close and of handler calls.
     pub(crate) fn unreported(self) -> Self {
         self.shared.buffer.lock().failures = Arc::default();
-        self
+        Self { joins_handlers: false, ..self }
     }
 
     /// Sets the function that chooses the partition of messages that do not specify one. It gets the
@@ -117,6 +124,9 @@ impl Producer {
 
     /// Buffers a message and returns a future for its result. It waits only to look up the topic or
     /// while the buffer is full.
+    ///
+    /// In a handler, you can drop the future. The handler's job or message is then finished only when
+    /// this message is stored.
     pub async fn submit(&self, mut message: Message<'_>) -> Result<Delivery> {
         message.keep_own_headers()?;
         if let (Some(partitioner), None) = (&self.partitioner, message.partition) {
@@ -222,7 +232,7 @@ impl Producer {
                 if open.is_full(options) {
                     queue.wake.notify_one();
                 }
-                let delivery = Delivery::new(&open.outcome, index);
+                let delivery = self.deliver(&queue.name.topic, &open.outcome, index);
                 return Ok(Attempt::Taken { delivery, filled_batch: false });
             }
             filled = open.records.seal().size();
@@ -238,7 +248,7 @@ impl Producer {
         }
         buffer.pending.insert((buffer.last_batch, 0), chosen);
         let outcome = Arc::default();
-        let delivery = Delivery::new(&outcome, 0);
+        let delivery = self.deliver(&queue.name.topic, &outcome, 0);
         queue.batches.push_back(PendingBatch {
             id: (buffer.last_batch, 0),
             records,
@@ -255,6 +265,13 @@ impl Producer {
             route.topic = self.shared.cluster.known(m.topic).unwrap_or(route.topic.clone());
         }
         Ok(Attempt::Taken { delivery, filled_batch: filled > 0 })
+    }
+
+    fn deliver(&self, topic: &Arc<str>, outcome: &Arc<Outcome>, index: usize) -> Delivery {
+        if self.joins_handlers {
+            Sends::track(topic, outcome, index);
+        }
+        Delivery::new(outcome, index)
     }
 
     /// Gives the queue of a record, unless its topic or partition is not known.

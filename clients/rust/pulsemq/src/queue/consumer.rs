@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use tokio::sync::{Mutex, Notify};
+use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{Instant, MissedTickBehavior, sleep_until, timeout, timeout_at};
 
 use super::QueueMessage;
@@ -82,8 +82,10 @@ impl QueueConsumer {
             *leases = Leases { closed: true, errors: [e].into(), ..Leases::default() };
             leases.wake_all();
         };
+        let needs_producers = cluster.handlers.subscribe();
         let lifetime = Lifetime::new(cluster, fail, |deadline, with_client| async move {
-            ending.drain(if with_client { Instant::now() } else { deadline }, deadline).await;
+            let work_ends = if with_client { Instant::now() } else { deadline };
+            ending.drain(work_ends, deadline, needs_producers).await;
             drop(keeper);
             member.close(deadline).await;
         });
@@ -197,7 +199,12 @@ impl Shared {
         }
     }
 
-    async fn drain(self: &Arc<Self>, work_ends: Instant, deadline: Instant) {
+    async fn drain(
+        self: &Arc<Self>,
+        work_ends: Instant,
+        deadline: Instant,
+        needs_producers: watch::Receiver<()>,
+    ) {
         // Holding the subscriptions keeps them open until they are closed below.
         let mut subscriptions: Vec<_> = self.leases.update(|leases| {
             leases.closed = true;
@@ -209,6 +216,8 @@ impl Shared {
         self.leases.lock().wake_all();
         let worked = |leases: &Leases| leases.partitions.values().all(|p| p.held.is_empty());
         _ = timeout_at(work_ends, self.leases.until(worked)).await;
+        _ = timeout_at(deadline, self.leases.until(|leases| leases.sending.is_empty())).await;
+        drop(needs_producers);
         let busy_settler = || {
             let leases = self.leases.lock();
             leases.partitions.values().map(|p| &p.settler).find(|s| s.state.lock().busy()).cloned()

@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::leases::TICK;
 use super::message::{REASON_BYTES_MAX, cut};
 use super::{JobError, QueueConsumer, QueueMessage, Scopes};
+use crate::produce::Sends;
 use crate::protocol::Settlement;
 use crate::{Admin, Deserializer, Error, Record, Result};
 
@@ -24,11 +25,15 @@ use crate::{Admin, Deserializer, Error, Record, Result};
 const UNDECODABLE_SNOOZE: Duration = Duration::from_secs(60);
 const SOURCES_MAX: usize = 16;
 
-/// A running handler.
+/// The most jobs that may wait for their sends. The worker then starts no more until one has ended.
+const SENDING_MAX: usize = 1024;
+
+/// A running handler, or one that has returned and waits for its sends.
 struct Call<J> {
     job: J,
     start: Instant,
     task: AbortHandle,
+    has_returned: bool,
 }
 
 /// The running handlers. Their jobs are released if `handle` is canceled.
@@ -69,6 +74,10 @@ impl QueueConsumer {
     /// Canceling this call aborts the handlers and releases their jobs without counting an attempt.
     /// A close that reaches its deadline does the same.
     /// To reject or snooze a job, return a [`JobError`].
+    ///
+    /// The ack also waits for the sends that the handler has [submitted](crate::Producer::submit),
+    /// while the next job starts. If one fails and nobody has awaited it, the job is retried. This
+    /// doesn't cover a task that the handler spawns.
     ///
     /// After [`handle_timeout`](crate::QueueOptions::handle_timeout), a job's lease is no longer
     /// extended. When that lease ends, the handler is canceled and its attempt fails. It is not
@@ -133,24 +142,27 @@ impl QueueConsumer {
             }
             let scopes = Scopes::of(job.borrow());
             let work = scopes.report(scopes.call(|| start(job)))?;
-            Ok(async move {
+            Ok(Sends::collect(async move {
                 match describe::<F, E>(scopes.run(work).await) {
                     snoozed @ Err(JobError::Snooze(_)) => snoozed,
                     outcome => scopes.report(outcome),
                 }
-            })
+            }))
         };
         let (mut running, mut tasks, mut ended) = (Running(HashMap::new()), JoinSet::new(), None);
-        let limit = self.handle_timeout();
+        let (limit, mut sending) = (self.handle_timeout(), 0);
         let (mut abandoned, mut check) = (pin!(self.abandoned()), pin!(sleep(limit)));
         loop {
-            let wanted = ended.is_none() && tasks.len() < self.concurrency();
+            let wanted = ended.is_none()
+                && tasks.len() - sending < self.concurrency()
+                && sending < SENDING_MAX;
             tokio::select! {
                 next = self.recv(), if wanted => match next.map(|job| job.map(J::from)) {
                     Some(Ok(job)) => match catch_unwind(AssertUnwindSafe(|| start(&job))) {
                         Ok(Ok(work)) => {
                             let task = tasks.spawn(work);
-                            running.0.insert(task.id(), Call { job, start: Instant::now(), task });
+                            let call = Call { job, start: Instant::now(), task, has_returned: false };
+                            running.0.insert(call.task.id(), call);
                         }
                         Ok(Err(e)) => _ = tokio::spawn(fail_undecodable(job, e)),
                         Err(_) => finish(job.borrow(), Err("the handler panicked".into())),
@@ -163,8 +175,24 @@ impl QueueConsumer {
                     None => ended = Some(Ok(())),
                 },
                 Some(done) = tasks.join_next_with_id() => {
-                    let (id, outcome) = done.unwrap_or_else(|e| (e.id(), Err(describe_end(&e, limit))));
-                    finish(running.0.remove(&id).expect("every task has a job").job.borrow(), outcome);
+                    let id = done.as_ref().map_or_else(JoinError::id, |(id, _)| *id);
+                    let call = running.0.remove(&id).expect("every task has a job");
+                    sending -= usize::from(call.has_returned);
+                    let job = call.job.borrow();
+                    match done.map(|(_, done)| done) {
+                        Err(e) => finish(job, Err(describe_end(&e, limit))),
+                        Ok((Ok(()), sends)) if !depends_on(job, &sends) => finish(job, Ok(())),
+                        Ok((Ok(()), sends)) if call.has_returned => {
+                            finish(job, sends.take_failure().map_or(Ok(()), |e| Err(e.into())));
+                        }
+                        Ok((Ok(()), sends)) => {
+                            free_slot(job);
+                            let task = tasks.spawn(wait_for(sends));
+                            running.0.insert(task.id(), Call { task, has_returned: true, ..call });
+                            sending += 1;
+                        }
+                        Ok((failure, _)) => finish(job, failure),
+                    }
                 }
                 () = &mut check, if !tasks.is_empty() => check.set(sleep(running.cancel_overdue(limit))),
                 () = &mut abandoned, if !wanted && !tasks.is_empty() => break,
@@ -182,6 +210,28 @@ impl QueueConsumer {
         }
         ended.unwrap_or(Ok(()))
     }
+}
+
+/// Returns whether a handler's sends can still change its job's outcome. After a transaction has
+/// decided it, their failures stay with the producer's flush.
+fn depends_on(job: &QueueMessage, sends: &Sends) -> bool {
+    !sends.have_succeeded() && !job.is_committed() && job.transaction_failure().is_none()
+}
+
+/// Lets the worker lease another job while this one waits for its sends.
+fn free_slot(QueueMessage { queue, id, .. }: &QueueMessage) {
+    let mut leases = queue.leases.lock();
+    if leases.lease(*id).is_some() {
+        leases.sending.insert(*id);
+    }
+    if leases.grant_due(&queue.options) {
+        queue.room.notify_one();
+    }
+}
+
+async fn wait_for(sends: Sends) -> (Result<(), JobError>, Sends) {
+    sends.ended().await;
+    (Ok(()), sends)
 }
 
 /// Returns why a handler's task has ended without an outcome.

@@ -147,6 +147,8 @@ pub struct Leases {
     pub received_ends: BTreeMap<([u8; 16], u32), i64>,
     /// The jobs whose handlers have outlasted the handle timeout and their lease, and still run.
     pub overdue: BTreeSet<LeaseId>,
+    /// The jobs whose handlers have returned, and that wait for their sends. They need no slot.
+    pub sending: BTreeSet<LeaseId>,
     /// When the explicit extensions of unsettled jobs end. This outlives a lease's entry in `held`.
     pub last_lease_ends: BTreeMap<LeaseId, Instant>,
     pub errors: VecDeque<Error>,
@@ -263,6 +265,7 @@ impl Leases {
 
     pub fn handled(&mut self, options: &QueueOptions, id: LeaseId, bytes: usize) {
         self.overdue.remove(&id);
+        self.sending.remove(&id);
         self.last_lease_ends.remove(&id);
         if let Some(p) = self.partitions.get_mut(&id.partition)
             && let Some(lease) = p.held.remove(&id)
@@ -283,8 +286,13 @@ impl Leases {
         ready <= self.wanted(options) / 2
     }
 
+    /// Returns how many jobs the worker can hold without making one wait for a handler.
+    fn slots(&self, options: &QueueOptions) -> usize {
+        options.concurrency as usize + self.sending.len()
+    }
+
     fn wanted(&self, options: &QueueOptions) -> usize {
-        let adaptive = options.concurrency as usize + self.pace.prefetch(options.concurrency);
+        let adaptive = self.slots(options) + self.pace.prefetch(options.concurrency);
         let usual = options.prefetch.map_or(adaptive, |fixed| fixed as usize);
         match self.overdue.len() {
             0 => usual,
@@ -317,7 +325,7 @@ impl Leases {
             }
             active
         });
-        let concurrency = options.concurrency as usize;
+        let concurrency = self.slots(options);
         let mut shared_room = None;
         let slow = self.pace.prefetch(options.concurrency) == 0;
         if wanted <= concurrency && slow && self.leases_from_several_brokers() {

@@ -82,13 +82,14 @@ impl Transaction {
         self.check(reserved.and(self.require_own(job.cluster())))
     }
 
-    /// Commits the offset after a record if the transaction commits. This also covers the earlier
-    /// records of its partition. `consumer` must be the one that delivered the record.
+    /// Finishes a record if the transaction commits. `consumer` must be the one that delivered it.
+    /// The transaction aborts with the reason [`ErrorKind::Unfinished`] if an earlier record of the
+    /// partition has no ack.
     ///
     /// Call it before anything that can fail, and process each partition in order, one transaction
-    /// at a time. After an abort, the consumer's next `recv` returns to the committed offsets, so
-    /// discard the records that you still have. Before that call you may retry the record, or `seek`
-    /// past it. If you call `recv` again before this method, set `commit_interval` to `None`.
+    /// at a time. After an abort, the consumer's next read returns to the first unfinished record, so
+    /// discard the records that you still have. Before that read you may retry the record, or `seek`
+    /// past it.
     pub fn ack_record(&mut self, consumer: &GroupConsumer, record: &Record) -> Result<()> {
         consumer.add_to(&mut self.consumers);
         let own = self.require_own(consumer.cluster());
@@ -174,6 +175,11 @@ impl Transaction {
 
     pub(crate) async fn commit(mut self) -> Result<()> {
         let mut result = self.check(Ok(()));
+        for offset in &mut self.offsets {
+            if result.is_ok() {
+                result = offset.prepare().await.map_err(aborted);
+            }
+        }
         let empty = self.messages.is_empty() && self.jobs.is_empty() && self.offsets.is_empty();
         if result.is_ok() && (!empty || self.name.is_some()) {
             result = self.write_and_commit().await;

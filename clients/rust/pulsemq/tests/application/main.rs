@@ -109,7 +109,7 @@ async fn the_test_broker_keeps_its_data_across_a_restart() -> Outcome {
     let late = broker.wait_until_idle_within("g", Duration::ZERO).await.unwrap_err();
     assert_eq!(late.kind(), std::io::ErrorKind::TimedOut, "{late}");
     let group = client.group_consumer("g", &["t"], Default::default())?;
-    tokio::spawn(async move { while group.recv().await.is_some() {} });
+    tokio::spawn(async move { group.handle(async |_| Ok::<_, Error>(())).await });
     Ok(broker.wait_until_idle_within("g", PATIENCE).await?)
 }
 

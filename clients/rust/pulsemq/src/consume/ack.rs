@@ -1,0 +1,168 @@
+//! Finishing a group's messages, and giving back those that were not finished: "When a record is
+//! finished" in `docs/protocol/behaviour.md`.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::Reader;
+use super::state::{Partition, PartitionId, State};
+use crate::waiting::Guard;
+use crate::{Error, ErrorKind, Record, TopicPartition};
+
+/// The number of distinct deadlines in a poll interval. Messages with one deadline share a run,
+/// which bounds the memory of a loop that never acks.
+const DEADLINES_MAX: u32 = 1000;
+
+pub const ADD_ACK: &str = "Add group.ack(&record) or delivery.ack() after you process or skip it, \
+                           or use group.handle()";
+const ADD_ACK_OR_MANUAL_MODE: &str = "Add group.ack(&record) after you process or skip it, or use \
+    group.handle(). To ack later, as with tasks, set commit_interval to None";
+
+/// Returns the error for a message that was not acked.
+pub fn unfinished(name: &TopicPartition, offset: i64, when: &str, advice: &str) -> Error {
+    let TopicPartition { topic, partition } = name;
+    ErrorKind::Unfinished.because(format!(
+        "{topic}/{partition} offset {offset} was not acked {when}, and will be redelivered. {advice}"
+    ))
+}
+
+/// The message that a read has returned.
+#[derive(Clone, Copy)]
+pub struct Read {
+    pub id: PartitionId,
+    pub offset: i64,
+    /// Whether the next read fails while the message is open.
+    pub blocks_next: bool,
+}
+
+/// The time by which the application must ack its messages.
+pub struct Deadlines {
+    poll_interval: Duration,
+    /// The deadline of a message that is delivered now.
+    pub current: Instant,
+    /// No open message is overdue before this time.
+    earliest: Instant,
+}
+
+impl Deadlines {
+    pub fn new(poll_interval: Duration) -> Self {
+        let poll_interval = poll_interval.min(Duration::from_secs(1 << 30));
+        let first = Instant::now() + poll_interval;
+        Self { poll_interval, current: first, earliest: first }
+    }
+
+    pub fn advance(&mut self, now: Instant) {
+        if now + self.poll_interval > self.current {
+            self.current = now + self.poll_interval + self.poll_interval / DEADLINES_MAX;
+        }
+    }
+}
+
+impl State {
+    /// Finishes open messages. A partition that awaits a rewind has already given them back.
+    pub fn finish(&mut self, id: PartitionId, offsets: Range<i64>) {
+        if let Some(p) = self.partitions.get_mut(&id).filter(|p| !p.acks.rewind) {
+            p.open.remove(offsets);
+            self.commits = true;
+        }
+    }
+
+    /// Returns whether a partition has open messages that no running handler call covers.
+    pub fn awaits_ack(&self, p: &Partition) -> bool {
+        !p.open.is_empty() && !p.acks.rewind && !self.calls.has(&p.place.name)
+    }
+
+    /// Returns the error for the first message that awaits an ack in a chosen partition.
+    pub fn first_unacked(
+        &self,
+        when: &str,
+        chosen: impl Fn(PartitionId, &Partition) -> bool,
+    ) -> Option<Error> {
+        let (_, p) = self.touched().find(|(id, p)| self.awaits_ack(p) && chosen(*id, p))?;
+        Some(unfinished(&p.place.name, p.first_open().offset, when, ADD_ACK))
+    }
+
+    /// Returns the error if the previous read, or an open message, keeps a read from starting.
+    pub fn check_read(&mut self, previous: Option<Read>, now: Instant) -> Option<Error> {
+        if let Some(e) = self.dropped.take() {
+            return Some(e);
+        }
+        if let Some(Read { id, offset, blocks_next: true }) = previous
+            && let Some(p) = self.partitions.get(&id)
+            && self.awaits_ack(p)
+            && p.open.get(offset).is_some()
+        {
+            let when = "before the next read";
+            return Some(unfinished(&p.place.name, offset, when, ADD_ACK_OR_MANUAL_MODE));
+        }
+        let Deadlines { poll_interval, current, earliest } = *self.deadlines.as_ref()?;
+        if now < earliest {
+            return None;
+        }
+        let oldest = self.touched().filter_map(|(_, p)| p.open.first()).map(|run| run.due).min();
+        self.deadlines.as_mut()?.earliest = oldest.unwrap_or(current);
+        let when = format!("within {poll_interval:?} (poll_interval)");
+        self.first_unacked(&when, |_, p| p.open.first().is_some_and(|run| run.due <= now))
+    }
+}
+
+/// Finishes one message, and wakes a rebalance that is waiting for it.
+pub fn ack(state: &mut Guard<'_, State>, id: PartitionId, offset: i64) {
+    state.finish(id, offset..offset + 1);
+    if state.partitions.get(&id).is_some_and(|p| p.held) {
+        state.notify();
+    }
+}
+
+impl Reader {
+    /// Finishes a consumer group's message. The group commits each partition up to its first
+    /// message without an ack, so acks may come in any order and from any task. An ack does no I/O.
+    ///
+    /// It does nothing if the message was already acked, if its partition has since been revoked or
+    /// rewound, or if the consumer has no group.
+    pub fn ack(&self, record: &Record) {
+        self.ack_batch([record]);
+    }
+
+    /// Calls [`ack`](Self::ack) for each message. They may come from several partitions.
+    pub fn ack_batch<'a>(&self, records: impl IntoIterator<Item = &'a Record>) {
+        for Record { topic, partition, offset, .. } in records {
+            let mut state = self.0.state.lock();
+            let is_own = |id: &PartitionId| {
+                let name = state.partitions.get(id).map(|p| &p.place.name);
+                name.is_some_and(|name| name.partition == *partition && name.topic == *topic)
+            };
+            let name = || TopicPartition { topic: topic.clone(), partition: *partition };
+            let last = state.at_hand.map(|read| read.id).filter(is_own);
+            if let Some(id) = last.or_else(|| state.find(&name())) {
+                ack(&mut state, id, *offset);
+            }
+        }
+    }
+
+    /// Rewinds a partition to its first open message at or after an offset, if it has one.
+    pub(super) fn give_back(&self, state: &mut State, id: PartitionId, offset: i64) {
+        if let Some(p) = state.partitions.get_mut(&id)
+            && let Some(first) = p.open.first_from(offset)
+        {
+            p.read_from(first.start);
+            state.stop(id);
+            self.start(state, id);
+        }
+    }
+
+    /// Gives back all messages that await an ack, and returns the error that is the reason.
+    pub(super) fn fail_unfinished(&self, state: &mut Guard<'_, State>, e: Error) -> Error {
+        for id in state.select(|p| state.awaits_ack(p)) {
+            self.give_back(state, id, 0);
+        }
+        // This also ends the deliveries that an earlier drop has given back.
+        for id in state.select(|p| !state.calls.has(&p.place.name) && p.open.is_empty()) {
+            state.partitions.entry(id).and_modify(|p| p.moves += 1);
+        }
+        state.notify();
+        e
+    }
+}

@@ -1,0 +1,118 @@
+//! A consumer group as a stream of messages that must be acked.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Weak;
+use std::task::{Context, Poll};
+
+use futures_core::Stream;
+
+use super::Reader;
+use super::ack::{ack, unfinished};
+use super::state::PartitionId;
+use crate::lifetime::Lifetime;
+use crate::waiting::Ticket;
+use crate::{ErrorKind, Record, Result};
+
+const ADD_ACK: &str = "Add delivery.ack() after you process or skip it, or use group.handle()";
+
+/// A message from a consumer group's stream. It dereferences to a [`Record`].
+///
+/// Call [`ack`](Self::ack) after your work. If you drop the delivery instead, its partition is read
+/// again from this message, and the next read fails with [`ErrorKind::Unfinished`]. You can hold many
+/// deliveries at a time, each for up to the [`poll_interval`](crate::GroupOptions::poll_interval).
+#[must_use = "a message is redelivered unless you call `ack`"]
+pub struct GroupDelivery {
+    record: Record,
+    reader: Reader,
+    /// The partition, and its number of moves at the time of the delivery. It is `None` after the ack.
+    source: Option<(PartitionId, u64)>,
+}
+
+impl GroupDelivery {
+    /// Finishes the message, so that the group commits it. An ack does no I/O.
+    pub fn ack(mut self) {
+        let Some((id, moves)) = self.source.take() else { return };
+        let mut state = self.reader.0.state.lock();
+        if state.partitions.get(&id).is_some_and(|p| p.moves == moves) {
+            ack(&mut state, id, self.record.offset);
+        }
+    }
+}
+
+impl Drop for GroupDelivery {
+    fn drop(&mut self) {
+        let (Some((id, moves)), offset) = (self.source, self.record.offset) else { return };
+        let mut state = self.reader.0.state.lock();
+        let Some(p) = state.partitions.get(&id) else { return };
+        if p.moves == moves && !p.acks.rewind && p.open.get(offset).is_some() {
+            let e = unfinished(&p.place.name, offset, "before it was dropped", ADD_ACK);
+            state.dropped.get_or_insert(e);
+            self.reader.give_back(&mut state, id, offset);
+            state.notify();
+        }
+    }
+}
+
+impl std::ops::Deref for GroupDelivery {
+    type Target = Record;
+
+    fn deref(&self) -> &Record {
+        &self.record
+    }
+}
+
+impl std::fmt::Debug for GroupDelivery {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.record.fmt(f)
+    }
+}
+
+impl Reader {
+    pub(super) fn poll_delivery(
+        &self,
+        ticket: &mut Ticket,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<GroupDelivery>>> {
+        let mut source = None;
+        let item = self.poll_recv(ticket, Some(&mut source), cx);
+        item.map_ok(|record| GroupDelivery { record, reader: self.clone(), source })
+    }
+}
+
+/// One loop over a [`GroupConsumer`](crate::GroupConsumer), which is also a `Stream`. If the loop
+/// exits before an ack, as by `?`, the next loop gets that message again, without an error.
+pub struct Records {
+    pub(super) reader: Reader,
+    /// The consumer, until the first read has checked that it still exists.
+    pub(super) consumer: Option<Weak<Lifetime>>,
+    pub(super) ticket: Ticket,
+}
+
+impl Records {
+    /// Waits for the next message, or returns `None` once the consumer is closed. This method is
+    /// cancel safe. The first call fails if the consumer has already been dropped.
+    pub async fn recv(&mut self) -> Option<Result<GroupDelivery>> {
+        poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
+    }
+}
+
+impl Stream for Records {
+    type Item = Result<GroupDelivery>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let this = self.get_mut();
+        if this.consumer.take().is_some_and(|consumer| consumer.strong_count() == 0) {
+            let text = "the consumer was dropped before its first read; keep it in a variable";
+            return Poll::Ready(Some(Err(ErrorKind::Closed.because(text))));
+        }
+        this.reader.poll_delivery(&mut this.ticket, cx)
+    }
+}
+
+impl Drop for Records {
+    fn drop(&mut self) {
+        self.reader.0.state.cancel(&self.ticket);
+        self.reader.0.state.lock().dropped = None;
+    }
+}

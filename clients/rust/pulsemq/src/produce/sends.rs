@@ -1,0 +1,101 @@
+//! The sends of a handler call: "Sends from a handler" in `docs/protocol/behaviour.md`.
+
+use std::cell::RefCell;
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::delivery::{Outcome, Part};
+use crate::Error;
+
+tokio::task_local! {
+    static CURRENT: RefCell<Sends>;
+}
+
+/// The messages that one handler call has buffered. Those that have succeeded are removed whenever
+/// the list would grow, so that the producer's buffer bounds it.
+#[derive(Default)]
+pub struct Sends(Vec<Slice>);
+
+/// Consecutive messages of one batch.
+struct Slice {
+    topic: Arc<str>,
+    outcome: Arc<Outcome>,
+    indexes: Range<usize>,
+}
+
+impl Slice {
+    /// Returns whether every message has a result that passes a check. The check gets the part and
+    /// the message's position in it.
+    fn all(&self, parts: &[Part], check: impl Fn(&Part, usize) -> bool) -> bool {
+        self.indexes.clone().all(|index| {
+            let part = parts.iter().find(|part| part.range.contains(&index));
+            part.is_some_and(|part| check(part, index - part.range.start))
+        })
+    }
+
+    fn has_succeeded(&self) -> bool {
+        let is_fine =
+            |part: &Part, i| part.failed.as_ref().is_none_or(|failed| failed.is_received(i));
+        self.all(&self.outcome.lock(), is_fine)
+    }
+}
+
+impl Sends {
+    /// Runs a handler's future, and returns its output with the sends that it has started.
+    pub async fn collect<T>(work: impl Future<Output = T>) -> (T, Self) {
+        CURRENT.scope(RefCell::default(), async { (work.await, CURRENT.with(RefCell::take)) }).await
+    }
+
+    /// Adds a buffered message to the current handler call, if there is one.
+    pub(super) fn track(topic: &Arc<str>, outcome: &Arc<Outcome>, index: usize) {
+        _ = CURRENT.try_with(|sends| {
+            let slices = &mut sends.borrow_mut().0;
+            if let Some(last) = slices.last_mut()
+                && Arc::ptr_eq(&last.outcome, outcome)
+                && last.indexes.end == index
+            {
+                last.indexes.end += 1;
+                return;
+            }
+            if slices.len() == slices.capacity() {
+                slices.retain(|slice| !slice.has_succeeded());
+                slices.reserve(slices.len()); // keeps the next pass as far away as this one was long
+            }
+            let (topic, outcome) = (topic.clone(), outcome.clone());
+            slices.push(Slice { topic, outcome, indexes: index..index + 1 });
+        });
+    }
+
+    /// Returns whether every message is stored, or has an error that the application has received.
+    pub fn have_succeeded(&self) -> bool {
+        self.0.iter().all(Slice::has_succeeded)
+    }
+
+    /// Waits until every message has a result.
+    pub async fn ended(&self) {
+        for slice in &self.0 {
+            slice.outcome.until(|parts| slice.all(parts, |_, _| true)).await;
+        }
+        if !self.have_succeeded() {
+            tokio::task::yield_now().await; // lets a task that awaits a send receive its error first
+        }
+    }
+
+    /// Returns the first error that nobody has received. A flush then reports none of them.
+    pub fn take_failure(&self) -> Option<Error> {
+        let mut first = None;
+        for Slice { topic, outcome, indexes } in &self.0 {
+            for Part { range, first: result, failed } in outcome.lock().iter_mut() {
+                let (Some(failed), Err(e)) = (failed, result) else { continue };
+                for index in indexes.start.max(range.start)..indexes.end.min(range.end) {
+                    if !failed.is_received(index - range.start) {
+                        failed.receive(index - range.start);
+                        first.get_or_insert_with(|| (topic, e.clone()));
+                    }
+                }
+            }
+        }
+        let (topic, e) = first?;
+        Some(e.prefixed(&format!("a message that the handler sent to topic {topic:?} has failed")))
+    }
+}

@@ -1,0 +1,118 @@
+//! A handler call includes its sends.
+
+use std::sync::Arc;
+
+use tokio::time::sleep;
+
+use super::Producer;
+use crate::consume::fake_group::{FakeGroup, SECOND};
+use crate::net::fake::Fake;
+use crate::protocol::*;
+use crate::resume_tests::worker_with_a_job;
+use crate::{Client, ErrorKind, Message, ProducerOptions, Record, Result};
+
+/// Returns a producer with a broker of its own, which gets one request per message.
+async fn producer() -> (Fake, Producer) {
+    let (fake, cluster) = Fake::start(1).await;
+    let options = ProducerOptions { batch_records: 1, ..Default::default() };
+    (fake, Producer::new(&cluster, options).unwrap())
+}
+
+async fn submit(producer: Producer) -> Result<()> {
+    producer.submit(Message::new("t", "v")).await.map(drop)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_send_ends_the_loop_after_the_earlier_calls_have_finished() {
+    for concurrency in [1, 2] {
+        let (broker, group) = FakeGroup::start(1, 3, Default::default()).await;
+        let (group, (output, producer)) = (group.with_concurrency(concurrency), producer().await);
+        let respond = async {
+            let first = output.next::<ProduceRequest>().await;
+            let (second, third) =
+                (output.next::<ProduceRequest>().await, output.next::<ProduceRequest>().await);
+            sleep(2 * SECOND).await;
+            assert_eq!(broker.committed(0), 0, "all handlers have run, but none is finished");
+            first.respond(&ProduceResponse::default());
+            second.reject(Code::NOT_ALLOWED);
+            third.reject(Code::NOT_ALLOWED);
+            sleep(2 * SECOND).await;
+            for retry in output.0.lock().calls.drain(..) {
+                retry.respond(&ProduceResponse::default());
+            }
+        };
+        let e = tokio::join!(group.handle(|_| submit(producer.clone())), respond).0.unwrap_err();
+        assert_eq!(e.kind(), ErrorKind::Handler);
+        assert!(e.to_string().contains("offset 1") && e.to_string().contains("NOT_ALLOWED"), "{e}");
+        producer.flush().await.unwrap();
+        group.commit().await.unwrap();
+        assert_eq!((broker.committed(0), group.recv().await.unwrap().unwrap().offset), (1, 1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_failed_send_of_a_failed_handler_stays_with_the_flush() {
+    let (_broker, group) = FakeGroup::start(1, 1, Default::default()).await;
+    let (output, producer) = producer().await;
+    let handler = |_: Record| {
+        let submitted = submit(producer.clone());
+        async { submitted.await.and(Err::<(), _>(ErrorKind::Invalid.because("down"))) }
+    };
+    group.handle(handler).await.unwrap_err();
+    output.next::<ProduceRequest>().await.reject(Code::NOT_ALLOWED);
+    assert_eq!(producer.flush().await.unwrap_err().kind(), ErrorKind::SendsFailed { count: 1 });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_close_waits_for_the_sends_of_a_group_handler() {
+    for stored in [true, false] {
+        let (broker, group) = FakeGroup::start(1, 1, Default::default()).await;
+        let ((output, producer), client) = (producer().await, Client(group.cluster().clone()));
+        tokio::spawn(async move { group.handle(|_| submit(producer.clone())).await });
+        let send = output.next::<ProduceRequest>().await;
+        let respond = async {
+            sleep(2 * SECOND).await;
+            if stored {
+                send.respond(&ProduceResponse::default());
+            }
+        };
+        tokio::join!(client.close_within(5 * SECOND), respond).0.unwrap();
+        assert_eq!(broker.committed(0), i64::from(stored));
+        assert_eq!(
+            crate::test_log::count("stopped waiting for a handler's sends"),
+            usize::from(!stored)
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_gets_the_outcome_of_its_send_even_while_the_client_closes() {
+    for stored in [true, false] {
+        let (fake, worker) = worker_with_a_job(Default::default()).await;
+        let client = Arc::new(std::sync::OnceLock::new());
+        let own = client.clone();
+        let handler = move |job: Arc<crate::QueueMessage>| {
+            let client = own.get_or_init(|| Client(job.cluster().clone()));
+            submit(client.producer(Default::default()).unwrap())
+        };
+        tokio::spawn(async move { worker.handle_jobs(handler).await });
+        let send = fake.next::<ProduceRequest>().await;
+        let respond = async {
+            sleep(2 * SECOND).await;
+            match stored {
+                true => send.respond(&ProduceResponse::default()),
+                false => send.reject(Code::NOT_ALLOWED),
+            }
+            for call in std::mem::take(&mut fake.0.lock().calls) {
+                assert!(!call.is::<SettleRequest>(), "the job must wait for its send");
+                if call.is::<LeaseRequest>() {
+                    call.respond(&LeaseResponse::default());
+                }
+            }
+            fake.next::<SettleRequest>().await.request::<SettleRequest>().ranges[0].outcome
+        };
+        let (closed, outcome) = tokio::join!(client.get().unwrap().close(), respond);
+        closed.unwrap();
+        assert_eq!(outcome, if stored { Settlement::ACK } else { Settlement::NACK });
+    }
+}
