@@ -1,6 +1,7 @@
 //! The responding side of "Request and reply" in `docs/protocol/behaviour.md`.
 
 use std::fmt::Display;
+use std::pin::pin;
 use std::str::FromStr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -59,7 +60,8 @@ impl Producer {
         };
         let scopes = Scopes::of(&request);
         let work = scopes.call(|| respond(Record::clone(&request)));
-        let work = async { scopes.run(work).await.map(Into::into).map_err(|e| e.to_string()) };
+        let work =
+            pin!(async { scopes.run(work).await.map(Into::into).map_err(|e| e.to_string()) });
         let (outcome, sends): (Result<Bytes, String>, _) = Sends::collect(work).await;
         if outcome.is_ok() {
             sends.ended().await;

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::ops::Range;
+use std::pin::pin;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
@@ -196,6 +197,7 @@ impl Call {
 
     /// Runs the handler's future until it ends or the call is canceled.
     pub async fn run(mut self, work: impl Future<Output = Result<(), PayloadError>>) {
+        let work = pin!(work);
         self.outcome = tokio::select! {
             biased;
             _ = &mut self.canceled => None,

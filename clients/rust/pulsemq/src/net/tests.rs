@@ -160,7 +160,7 @@ async fn a_group_follows_redirects_when_it_commits_fetches_and_leaves() {
     assign_partition(&fake).await;
     let offsets = FetchOffsetsResponse { items: vec![Default::default()], ..Default::default() };
     at_once::<FetchOffsetsRequest>(&fake, 1).await.respond(&offsets);
-    let records = FetchResponse { batches: one_record(), ..Default::default() };
+    let records = FetchResponse { batches: one_record(), high_watermark: 2, ..Default::default() };
     at_once::<FetchRequest>(&fake, 1).await.respond(&records);
     group.recv().await.unwrap().unwrap();
     let (committed, ()) = tokio::join!(group.commit(), async {

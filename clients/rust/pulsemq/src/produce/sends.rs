@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::ops::Range;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use super::delivery::{Outcome, Part};
@@ -42,7 +43,8 @@ impl Slice {
 
 impl Sends {
     /// Runs a handler's future, and returns its output with the sends that it has started.
-    pub async fn collect<T>(work: impl Future<Output = T>) -> (T, Self) {
+    /// The future is borrowed, because each async function that owns it would double its size.
+    pub async fn collect<T>(work: Pin<&mut impl Future<Output = T>>) -> (T, Self) {
         CURRENT.scope(RefCell::default(), async { (work.await, CURRENT.with(RefCell::take)) }).await
     }
 

@@ -109,7 +109,17 @@ async fn a_job_gets_the_outcome_of_its_send_even_while_the_client_closes() {
                     call.respond(&LeaseResponse::default());
                 }
             }
-            fake.next::<SettleRequest>().await.request::<SettleRequest>().ranges[0].outcome
+            loop {
+                let settle = fake.next::<SettleRequest>().await;
+                settle.respond(&SettleResponse {
+                    ranges: vec![Default::default()],
+                    ..Default::default()
+                });
+                match settle.request::<SettleRequest>().ranges[0].outcome {
+                    Settlement::EXTEND => {}
+                    outcome => return outcome,
+                }
+            }
         };
         let (closed, outcome) = tokio::join!(client.get().unwrap().close(), respond);
         closed.unwrap();

@@ -142,12 +142,14 @@ impl QueueConsumer {
             }
             let scopes = Scopes::of(job.borrow());
             let work = scopes.report(scopes.call(|| start(job)))?;
-            Ok(Sends::collect(async move {
-                match describe::<F, E>(scopes.run(work).await) {
-                    snoozed @ Err(JobError::Snooze(_)) => snoozed,
-                    outcome => scopes.report(outcome),
+            Ok(async move {
+                let work = pin!(scopes.run(work));
+                let (outcome, sends) = Sends::collect(work).await;
+                match describe::<F, E>(outcome) {
+                    snoozed @ Err(JobError::Snooze(_)) => (snoozed, sends),
+                    outcome => (scopes.report(outcome), sends),
                 }
-            }))
+            })
         };
         let (mut running, mut tasks, mut ended) = (Running(HashMap::new()), JoinSet::new(), None);
         let (limit, mut sending) = (self.handle_timeout(), 0);
