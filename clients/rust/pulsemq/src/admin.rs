@@ -524,8 +524,35 @@ impl Admin {
         Ok(all)
     }
 
+    /// Fails for a queue group that doesn't consume the topic. An offset alone doesn't attach the
+    /// group, so retention could delete its jobs.
+    async fn check_seekable(&self, group: &str, topic: &crate::net::Topic) -> Result<()> {
+        match self.describe_group(group).await {
+            Ok(found) if found.kind == GroupKind::QUEUE => {}
+            Err(e) if e.code() != Code::UNKNOWN_GROUP => return Err(e),
+            _ => return Ok(()),
+        }
+        // One leader is enough, so that a seek works while another partition is offline.
+        let request = DescribeQueueRequest { group: group.into(), all: true, ..Default::default() };
+        let nodes: BTreeSet<_> = topic.partitions.iter().map(|p| p.leader).collect();
+        for node in nodes.into_iter().filter(|node| *node != 0) {
+            let items = self.ask(node, &request).await.unwrap_or_default().items;
+            if items.iter().any(|item| item.topic_id == topic.id) {
+                return Ok(());
+            }
+        }
+        if self.describe_queue(group).await?.keys().any(|p| p.topic == topic.name) {
+            return Ok(());
+        }
+        Err(ErrorKind::Refused(Code::INVALID_REQUEST).because(format!(
+            "queue group {group:?} does not consume topic {:?}; add it first with create_queue",
+            topic.name
+        )))
+    }
+
     /// Resets a group's offsets to the given `(partition, offset)` pairs. The group must have no
-    /// active consumers unless `force` is true, which removes them.
+    /// active consumers unless `force` is true, which removes them. A queue group must already
+    /// consume the topic.
     pub async fn seek_group(
         &self,
         group: &str,
@@ -537,6 +564,7 @@ impl Admin {
             self.topic(topic).await?,
             FenceGroupRequest { group: group.into(), force, ..Default::default() },
         );
+        self.check_seekable(group, &topic).await?;
         // Twice does no harm.
         let fenced =
             retry(self.limit(), || self.0.ask_coordinator(group, fence.clone(), Duration::ZERO))

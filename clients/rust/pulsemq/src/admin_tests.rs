@@ -41,6 +41,7 @@ async fn a_change_that_a_stopping_node_rejects_goes_to_another_node() {
 
     let (fake, admin) = start().await;
     let broker = async {
+        fake.next::<DescribeGroupRequest>().await.reject(Code::UNKNOWN_GROUP);
         fake.next::<FenceGroupRequest>().await.respond(&FenceGroupResponse::default());
         let done = CommitOffsetResponse { items: vec![Default::default()], ..Default::default() };
         reject_once::<CommitOffsetRequest>(&fake, done).await;

@@ -215,7 +215,7 @@ async fn a_transaction_waits_for_the_sends_of_earlier_handler_calls() -> Result<
         }
     };
     assert!(group.handle(handler).await.unwrap_err().to_string().ends_with("the end"));
-    assert_eq!(client.admin().group_offsets("g").await?.values().next().unwrap().committed, 2);
+    broker.wait_until_idle("g").await.expect("both messages must be committed");
     Ok(())
 }
 
@@ -233,6 +233,18 @@ async fn a_transaction_aborts_if_an_earlier_delivery_was_dropped() -> Result<()>
     assert_eq!(aborted.await.unwrap_err().reason().unwrap().kind(), ErrorKind::Unfinished);
     assert_eq!(next(&mut group).await.unwrap_err().kind(), ErrorKind::Unfinished);
     assert_eq!(next(&mut group).await?.offset, 0);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_queue_group_can_be_reset_only_in_its_own_topics() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let admin = Client::connect(broker.address()).await?.admin();
+    admin.create_queue("t", "q", TOPIC).await?;
+    admin.create_topic("other", TOPIC).await?;
+    admin.seek_group("q", "t", &[(0, 0)], false).await?;
+    let e = admin.seek_group("q", "other", &[(0, 0)], false).await.unwrap_err();
+    assert!(e.code() == Code::INVALID_REQUEST && e.to_string().contains("create_queue"), "{e}");
     Ok(())
 }
 
