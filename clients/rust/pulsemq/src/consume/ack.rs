@@ -2,6 +2,7 @@
 //! finished" in `docs/protocol/behaviour.md`.
 
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -33,6 +34,8 @@ pub fn unfinished(name: &TopicPartition, offset: i64, when: &str, advice: &str) 
 pub struct Read {
     pub id: PartitionId,
     pub offset: i64,
+    /// The partition's number of moves at that time.
+    pub moves: u64,
     /// Whether the next read fails while the message is open.
     pub blocks_next: bool,
 }
@@ -42,6 +45,8 @@ pub struct Deadlines {
     poll_interval: Duration,
     /// The deadline of a message that is delivered now.
     pub current: Instant,
+    /// When `current` becomes too early for new messages.
+    renew_at: Instant,
     /// No open message is overdue before this time.
     earliest: Instant,
 }
@@ -49,22 +54,32 @@ pub struct Deadlines {
 impl Deadlines {
     pub fn new(poll_interval: Duration) -> Self {
         let poll_interval = poll_interval.min(Duration::from_secs(1 << 30));
-        let first = Instant::now() + poll_interval;
-        Self { poll_interval, current: first, earliest: first }
+        let now = Instant::now();
+        let first = now + poll_interval;
+        Self { poll_interval, current: first, renew_at: now, earliest: first }
     }
 
     pub fn advance(&mut self, now: Instant) {
-        if now + self.poll_interval > self.current {
-            self.current = now + self.poll_interval + self.poll_interval / DEADLINES_MAX;
+        if now > self.renew_at {
+            self.renew_at = now + self.poll_interval / DEADLINES_MAX;
+            self.current = self.renew_at + self.poll_interval;
+        }
+    }
+}
+
+impl Partition {
+    /// Finishes open messages. A partition that awaits a rewind has already given them back.
+    fn finish(&mut self, offsets: Range<i64>) {
+        if !self.acks.rewind {
+            self.open.remove(offsets);
         }
     }
 }
 
 impl State {
-    /// Finishes open messages. A partition that awaits a rewind has already given them back.
     pub fn finish(&mut self, id: PartitionId, offsets: Range<i64>) {
-        if let Some(p) = self.partitions.get_mut(&id).filter(|p| !p.acks.rewind) {
-            p.open.remove(offsets);
+        if let Some(p) = self.partitions.get_mut(&id) {
+            p.finish(offsets);
             self.commits = true;
         }
     }
@@ -84,12 +99,20 @@ impl State {
         Some(unfinished(&p.place.name, p.first_open().offset, when, ADD_ACK))
     }
 
+    /// Returns whether a read can skip [`check_read`](Self::check_read).
+    #[inline]
+    pub fn may_read(&self, previous: Option<Read>, now: Instant) -> bool {
+        self.dropped.is_none()
+            && previous.is_none_or(|read| !read.blocks_next)
+            && self.deadlines.as_ref().is_none_or(|deadlines| now < deadlines.earliest)
+    }
+
     /// Returns the error if the previous read, or an open message, keeps a read from starting.
     pub fn check_read(&mut self, previous: Option<Read>, now: Instant) -> Option<Error> {
         if let Some(e) = self.dropped.take() {
             return Some(e);
         }
-        if let Some(Read { id, offset, blocks_next: true }) = previous
+        if let Some(Read { id, offset, blocks_next: true, .. }) = previous
             && let Some(p) = self.partitions.get(&id)
             && self.awaits_ack(p)
             && p.open.get(offset).is_some()
@@ -97,7 +120,7 @@ impl State {
             let when = "before the next read";
             return Some(unfinished(&p.place.name, offset, when, ADD_ACK_OR_MANUAL_MODE));
         }
-        let Deadlines { poll_interval, current, earliest } = *self.deadlines.as_ref()?;
+        let Deadlines { poll_interval, current, earliest, .. } = *self.deadlines.as_ref()?;
         if now < earliest {
             return None;
         }
@@ -108,12 +131,29 @@ impl State {
     }
 }
 
-/// Finishes one message, and wakes a rebalance that is waiting for it.
-pub fn ack(state: &mut Guard<'_, State>, id: PartitionId, offset: i64) {
-    state.finish(id, offset..offset + 1);
-    if state.partitions.get(&id).is_some_and(|p| p.held) {
-        state.notify();
+/// Finishes one message if its partition passes a check, and returns whether it did.
+#[inline]
+pub fn ack(
+    state: &mut Guard<'_, State>,
+    id: PartitionId,
+    offset: i64,
+    check: impl FnOnce(&Partition) -> bool,
+) -> bool {
+    let Some(p) = state.partitions.get_mut(&id) else { return false };
+    if !check(p) {
+        return false;
     }
+    p.finish(offset..offset + 1);
+    if p.held {
+        state.notify(); // a rebalance may be waiting
+    }
+    state.commits = true;
+    if let Some(read) = &mut state.at_hand
+        && (read.id, read.offset) == (id, offset)
+    {
+        read.blocks_next = false;
+    }
+    true
 }
 
 impl Reader {
@@ -123,23 +163,22 @@ impl Reader {
     /// It does nothing if the message was already acked, if its partition has since been revoked or
     /// rewound, or if the consumer has no group.
     pub fn ack(&self, record: &Record) {
-        self.ack_batch([record]);
+        let (state, Record { topic, partition, offset, .. }) = (&mut self.0.state.lock(), record);
+        // The partition of the last read needs no lookup by name.
+        let is_own = |p: &Partition| {
+            p.place.name.partition == *partition && Arc::ptr_eq(&p.place.name.topic, topic)
+        };
+        if !state.at_hand.is_some_and(|read| ack(state, read.id, *offset, is_own))
+            && let Some(id) =
+                state.find(&TopicPartition { topic: topic.clone(), partition: *partition })
+        {
+            ack(state, id, *offset, |_| true);
+        }
     }
 
     /// Calls [`ack`](Self::ack) for each message. They may come from several partitions.
     pub fn ack_batch<'a>(&self, records: impl IntoIterator<Item = &'a Record>) {
-        for Record { topic, partition, offset, .. } in records {
-            let mut state = self.0.state.lock();
-            let is_own = |id: &PartitionId| {
-                let name = state.partitions.get(id).map(|p| &p.place.name);
-                name.is_some_and(|name| name.partition == *partition && name.topic == *topic)
-            };
-            let name = || TopicPartition { topic: topic.clone(), partition: *partition };
-            let last = state.at_hand.map(|read| read.id).filter(is_own);
-            if let Some(id) = last.or_else(|| state.find(&name())) {
-                ack(&mut state, id, *offset);
-            }
-        }
+        records.into_iter().for_each(|record| self.ack(record));
     }
 
     /// Rewinds a partition to its first open message at or after an offset, if it has one.

@@ -1,6 +1,6 @@
 //! The running calls of a group's handler. A partition has one call at a time, apart from a hung one.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::pin::pin;
 use std::time::Duration;
@@ -25,9 +25,9 @@ pub struct Calls {
     /// The number of calls that have returned, and wait for their sends.
     pub waiting: usize,
     /// The key is the name, because a partition can be lost and return with another ID.
-    running: HashMap<TopicPartition, Running>,
+    running: BTreeMap<TopicPartition, Running>,
     /// Canceled calls that have outlasted the poll interval. They keep a slot, but not their partition.
-    hung: HashMap<TopicPartition, Running>,
+    hung: BTreeMap<TopicPartition, Running>,
     last_number: u64,
 }
 
@@ -157,15 +157,16 @@ pub fn detach_hung(reader: &Reader, state: &mut Guard<'_, State>, group: &str, l
     for name in detached {
         let call = state.calls.running.remove(&name).expect("the call was just found");
         call.span.end(reader, state, false);
-        free_partition(state, &name);
+        free_partition(state, call.span.id, &name);
         state.calls.hung.insert(name, call);
         state.notify();
     }
 }
 
 /// Lets a partition have another call.
-fn free_partition(state: &mut State, name: &TopicPartition) {
-    if let Some(id) = state.find(name) {
+fn free_partition(state: &mut State, id: PartitionId, name: &TopicPartition) {
+    let same = state.partitions.contains_key(&id).then_some(id);
+    if let Some(id) = same.or_else(|| state.find(name)) {
         state.rewinding |= state.partitions[&id].acks.block_commits();
         state.enqueue(id);
     }
@@ -183,12 +184,18 @@ pub struct Call {
 
 impl Call {
     /// Registers a call for records that were just taken. Don't drop it under the state's lock.
-    pub fn start(reader: &Reader, state: &mut State, id: PartitionId, first: &Record) -> Self {
+    pub fn start(
+        reader: &Reader,
+        state: &mut State,
+        id: PartitionId,
+        first: &Record,
+        start: Instant,
+    ) -> Self {
         let p = &state.partitions[&id];
         let span = Span { id, moves: p.moves, offsets: first.offset..p.position.offset };
         let (name, (alive, canceled)) = (p.place.name.clone(), oneshot::channel());
         state.calls.last_number += 1;
-        let (number, start) = (state.calls.last_number, Instant::now());
+        let number = state.calls.last_number;
         let running =
             Running { number, span: span.clone(), start, warned: false, alive: Some(alive) };
         state.calls.running.insert(name.clone(), running);
@@ -211,7 +218,7 @@ impl Drop for Call {
         let Self { reader, name, span, outcome, number, .. } = self;
         let outcome = outcome.take().map(|outcome| outcome.map_err(|e| span.describe(name, e)));
         reader.0.state.update(|state| {
-            state.away_since = Some(Instant::now());
+            state.away_since = (!state.calls.looping).then(Instant::now);
             if state.calls.hung.get(name).is_some_and(|call| call.number == *number) {
                 state.calls.hung.remove(name);
                 return;
@@ -232,7 +239,7 @@ impl Drop for Call {
                 }
                 None => span.end(reader, state, false),
             }
-            free_partition(state, name);
+            free_partition(state, span.id, name);
         });
     }
 }

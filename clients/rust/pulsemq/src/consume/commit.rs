@@ -78,8 +78,12 @@ impl Group {
             state.commits = true;
             if state.last_read.is_some_and(|id| !state.partitions.contains_key(&id)) {
                 // Commits now fail until the next read.
-                state.at_hand =
-                    state.last_read.take().map(|id| Read { id, offset: -1, blocks_next: false });
+                state.at_hand = state.last_read.take().map(|id| Read {
+                    id,
+                    offset: -1,
+                    moves: 0,
+                    blocks_next: false,
+                });
             }
             let mut ids = state.unsettled();
             if state.left {

@@ -31,12 +31,10 @@ pub struct GroupDelivery {
 
 impl GroupDelivery {
     /// Finishes the message, so that the group commits it. An ack does no I/O.
+    #[inline]
     pub fn ack(mut self) {
         let Some((id, moves)) = self.source.take() else { return };
-        let mut state = self.reader.0.state.lock();
-        if state.partitions.get(&id).is_some_and(|p| p.moves == moves) {
-            ack(&mut state, id, self.record.offset);
-        }
+        ack(&mut self.reader.0.state.lock(), id, self.record.offset, |p| p.moves == moves);
     }
 }
 
@@ -69,6 +67,7 @@ impl std::fmt::Debug for GroupDelivery {
 }
 
 impl Reader {
+    #[inline]
     pub(super) fn poll_delivery(
         &self,
         ticket: &mut Ticket,

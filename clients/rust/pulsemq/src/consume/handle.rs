@@ -158,7 +158,7 @@ impl<'a> Dispatcher<'a> {
                 return None;
             }
             match reader.take(state, Some(now)) {
-                Some(Ok(first)) => return Some(Ok(Some(self.start_call(state, first)))),
+                Some(Ok(first)) => return Some(Ok(Some(self.start_call(state, first, now)))),
                 Some(Err(e)) if needs_decision(&e) => state.calls.failure = Some(e),
                 Some(Err(e)) if is_gap(&e) => log::warn!("{e}"),
                 Some(Err(_)) => {} // already logged
@@ -171,18 +171,18 @@ impl<'a> Dispatcher<'a> {
         Some(state.calls.failure.take().or(state.failure.clone()).map_or(Ok(None), Err))
     }
 
-    fn start_call(&self, state: &mut State, first: Record) -> (Call, Vec<Record>) {
+    fn start_call(&self, state: &mut State, first: Record, now: Instant) -> (Call, Vec<Record>) {
         let id = state.at_hand.take().expect("a record was just taken").id;
         let mut batch = vec![first];
         state.fill_batch(id, &mut batch, self.batch_size);
-        (Call::start(&self.group.reader, state, id, &batch[0]), batch)
+        (Call::start(&self.group.reader, state, id, &batch[0], now), batch)
     }
 }
 
 impl Drop for Dispatcher<'_> {
     fn drop(&mut self) {
         self.group.state().update(|state| {
-            state.calls.looping = false;
+            (state.calls.looping, state.away_since) = (false, Some(Instant::now()));
             state.calls.cancel_all();
         });
     }

@@ -212,7 +212,7 @@ async fn start_blocked_call(group: &GroupConsumer) -> super::calls::Call {
         state.away_since = None;
         let record = reader.take(state, None)?.unwrap();
         let id = state.at_hand.take().unwrap().id;
-        Some(super::calls::Call::start(reader, state, id, &record))
+        Some(super::calls::Call::start(reader, state, id, &record, tokio::time::Instant::now()))
     });
     timeout(10 * SECOND, start).await.expect("expected a message")
 }

@@ -72,7 +72,11 @@ impl OpenSet {
     }
 
     /// Adds messages that the set doesn't have.
+    #[inline]
     pub fn add(&mut self, run: Run) {
+        if self.is_empty() {
+            return self.0.push_back(run);
+        }
         let index = match self.0.back() {
             Some(last) if run.start.offset < last.end.offset => self.search(run.start.offset),
             _ => self.0.len(),
@@ -92,7 +96,11 @@ impl OpenSet {
         other.0.drain(..).for_each(|run| self.add(run));
     }
 
+    #[inline]
     pub fn remove(&mut self, Range { start, end }: Range<i64>) {
+        if self.0.len() == 1 && start <= self.0[0].start.offset && self.0[0].end.offset <= end {
+            return self.0.clear(); // a loop acks its only open message
+        }
         let mut index = self.search(start);
         while let Some(&run) = self.0.get(index).filter(|run| start.max(run.start.offset) < end) {
             match (run.start.offset < start, end < run.end.offset) {

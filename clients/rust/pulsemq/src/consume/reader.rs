@@ -84,10 +84,19 @@ impl Reader {
     ) -> Poll<Option<Result<Record>>> {
         let budget = ready!(tokio::task::coop::poll_proceed(cx));
         let mut state = self.0.state.lock();
-        let item = match self.0.group {
-            Some(_) => self.read_in_group(&mut state, source),
-            None => self.take(&mut state, None),
-        };
+        let now = self.0.group.is_some().then(Instant::now);
+        let previous = state.at_hand.map(|read| read.id);
+        if let Some(now) = now
+            && let Some(end) = self.begin_read(&mut state, now)
+        {
+            budget.made_progress();
+            return Poll::Ready(end.map(Err));
+        }
+        let item = self.take(&mut state, now);
+        if now.is_some() {
+            state.away_since = now.filter(|_| item.is_some());
+            end_read(&mut state, previous, source);
+        }
         if item.is_none() && !state.closed {
             return state.pending(ticket, cx);
         }
@@ -99,39 +108,23 @@ impl Reader {
         Poll::Ready(item)
     }
 
-    fn read_in_group(
-        &self,
-        state: &mut Guard<'_, State>,
-        source: Option<&mut Option<(PartitionId, u64)>>,
-    ) -> Option<Result<Record>> {
+    /// Starts a group's read. It returns `Some` if the read ends at once, with or without an error.
+    #[inline]
+    fn begin_read(&self, state: &mut Guard<'_, State>, now: Instant) -> Option<Option<Error>> {
         if state.calls.looping {
             let text = "cannot read from a consumer while its handler is running";
-            return Some(Err(ErrorKind::Invalid.because(text)));
+            return Some(Some(ErrorKind::Invalid.because(text)));
         }
         if state.closed {
-            return state.errors.pop_front().map(Err); // a commit still covers the last read
+            return Some(state.errors.pop_front()); // a commit still covers the last read
         }
-        let (previous, now) = (state.at_hand.take(), Instant::now());
-        let item = match state.check_read(previous, now) {
-            Some(e) => Some(Err(self.fail_unfinished(state, e))),
-            None => self.take(state, Some(now)),
-        };
-        let id = state.at_hand.map(|read| read.id);
-        if let Some(source) = source {
-            *source = id.map(|id| (id, state.partitions[&id].moves));
-        } else if !state.manual
-            && let Some(read) = &mut state.at_hand
-        {
-            read.blocks_next = true;
+        let previous = state.at_hand.take();
+        if state.may_read(previous, now) {
+            return None;
         }
-        if state.manual {
-            state.last_read = id.or(state.last_read);
-        }
-        if previous.map(|read| read.id) != id {
-            state.notify();
-        }
-        state.away_since = item.is_some().then_some(now);
-        item
+        let e = state.check_read(previous, now)?;
+        state.away_since = Some(now);
+        Some(Some(self.fail_unfinished(state, e)))
     }
 
     /// Returns the next record or error, if there is one. Only a group needs the time.
@@ -259,6 +252,28 @@ impl Reader {
     pub(super) fn on_shutdown(&self) -> impl FnOnce(Error) + use<> {
         let shared = self.0.clone();
         move |e| shared.state.update(|state| state.fail(e))
+    }
+}
+
+/// Notes what a group's read has returned. `previous` is the partition of the read before it.
+#[inline]
+fn end_read(
+    state: &mut Guard<'_, State>,
+    previous: Option<PartitionId>,
+    source: Option<&mut Option<(PartitionId, u64)>>,
+) {
+    let State { at_hand, last_read, manual, .. } = &mut **state;
+    if let Some(read) = at_hand {
+        match source {
+            Some(source) => *source = Some((read.id, read.moves)),
+            None => read.blocks_next = !*manual,
+        }
+        if *manual {
+            *last_read = Some(read.id);
+        }
+    }
+    if previous != at_hand.map(|read| read.id) {
+        state.notify();
     }
 }
 

@@ -116,6 +116,7 @@ impl Partition {
     }
 
     /// Returns the next record of the current batch. With a deadline, the record becomes open.
+    #[inline]
     fn next_decoded(&mut self, due: Option<Instant>) -> Option<Record> {
         while let Some(record) = self.prefetched.records.pop_front() {
             if record.offset >= self.position.offset {
@@ -327,7 +328,8 @@ impl State {
                 self.touched.push(id);
             }
             if let Some(record) = p.next_decoded(due) {
-                self.at_hand = Some(Read { id, offset: record.offset, blocks_next: false });
+                self.at_hand =
+                    Some(Read { id, offset: record.offset, moves: p.moves, blocks_next: false });
                 return Some(Ok(record));
             }
             p.skip_gap();

@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::borrow::Borrow;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::error::Error as StdError;
 use std::fmt::Display;
 use std::iter::successors;
@@ -37,7 +37,7 @@ struct Call<J> {
 }
 
 /// The running handlers. Their jobs are released if `handle` is canceled.
-struct Running<J: Borrow<QueueMessage>>(HashMap<Id, Call<J>>);
+struct Running<J: Borrow<QueueMessage>>(BTreeMap<Id, Call<J>>);
 
 impl<J: Borrow<QueueMessage>> Running<J> {
     /// Cancels the handlers that have outlasted a limit and their lease. Returns when to check again.
@@ -151,7 +151,7 @@ impl QueueConsumer {
                 }
             })
         };
-        let (mut running, mut tasks, mut ended) = (Running(HashMap::new()), JoinSet::new(), None);
+        let (mut running, mut tasks, mut ended) = (Running(BTreeMap::new()), JoinSet::new(), None);
         let (limit, mut sending) = (self.handle_timeout(), 0);
         let (mut abandoned, mut check) = (pin!(self.abandoned()), pin!(sleep(limit)));
         loop {
@@ -204,7 +204,7 @@ impl QueueConsumer {
         drop(tasks);
         // The close has logged these jobs, and has usually released them. Awaiting the broker's
         // response keeps its LEASE_LOST out of the log.
-        for (_, Call { job, .. }) in running.0.drain() {
+        for (_, Call { job, .. }) in std::mem::take(&mut running.0) {
             tokio::spawn(job.borrow().settle(Settlement::RELEASE, Duration::ZERO, ""));
         }
         if let Some(Err(_)) = ended {
