@@ -54,7 +54,7 @@ fn leaders(topics: &[Led]) -> Result<BTreeSet<u32>> {
 }
 
 /// Returns a retriable error unless a node has reported exactly the partitions that it leads.
-/// Otherwise a leader change could drop or repeat a partition.
+/// Otherwise a leader change could drop or repeat a partition. A broker omits a huge coverage.
 fn check_coverage(topics: &[Led], node: u32, pages: &[Coverage]) -> Result<()> {
     let covered: BTreeSet<_> = (pages.iter().flat_map(|page| &page.topics))
         .flat_map(|t| t.partitions.iter().map(|number| (t.topic_id, *number)))
@@ -62,7 +62,7 @@ fn check_coverage(topics: &[Led], node: u32, pages: &[Coverage]) -> Result<()> {
     for (name, id, partitions) in topics {
         for (number, p) in (0..).zip(*partitions) {
             let reported = covered.contains(&(*id, number));
-            if p.leader == 0 || (p.leader == node) != reported {
+            if p.leader == 0 || !pages.is_empty() && (p.leader == node) != reported {
                 return Err(ErrorKind::Refused(Code::PARTITION_UNAVAILABLE).because(format!(
                     "topic {name} partition {number} is unavailable, or its leader is changing"
                 )));

@@ -203,7 +203,8 @@ options! {
         /// It also limits each call of a handler, and how long a message may wait for its ack.
         poll_interval: Duration = Duration::from_secs(300),
         /// The interval between commits of the acked messages. `None` selects manual mode, in which
-        /// `recv` doesn't need an ack of the previous message. Acks are then committed every second.
+        /// `recv` doesn't need an ack of the previous message. Acks are then committed every second,
+        /// but a handler's messages only when you call `commit`.
         commit_interval: Option<Duration> = Some(Duration::from_secs(1)),
         /// The callback for assigned, revoked and lost partitions.
         on_rebalance: Option<OnRebalance> = None,

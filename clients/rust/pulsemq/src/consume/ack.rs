@@ -69,7 +69,7 @@ impl Deadlines {
 
 impl Partition {
     /// Finishes open messages. A partition that awaits a rewind has already given them back.
-    fn finish(&mut self, offsets: Range<i64>) {
+    pub fn finish(&mut self, offsets: Range<i64>) {
         if !self.acks.rewind {
             self.open.remove(offsets);
         }
@@ -77,13 +77,6 @@ impl Partition {
 }
 
 impl State {
-    pub fn finish(&mut self, id: PartitionId, offsets: Range<i64>) {
-        if let Some(p) = self.partitions.get_mut(&id) {
-            p.finish(offsets);
-            self.commits = true;
-        }
-    }
-
     /// Returns whether a partition has open messages that no running handler call covers.
     pub fn awaits_ack(&self, p: &Partition) -> bool {
         !p.open.is_empty() && !p.acks.rewind && !self.calls.has(&p.place.name)

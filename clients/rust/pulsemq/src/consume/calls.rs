@@ -52,11 +52,14 @@ struct Span {
 impl Span {
     /// Finishes the records or gives them back, unless their partition has been moved or lost.
     fn end(&self, reader: &Reader, state: &mut State, succeeded: bool) {
-        if state.partitions.get(&self.id).is_none_or(|p| p.moves != self.moves) {
+        let Some(p) = state.partitions.get_mut(&self.id).filter(|p| p.moves == self.moves) else {
             return;
-        }
+        };
         if succeeded {
-            state.finish(self.id, self.offsets.clone());
+            if state.manual && p.open.first_below(self.offsets.end).is_some() {
+                p.collected_from = Some(p.committable());
+            }
+            p.finish(self.offsets.clone());
         } else {
             reader.give_back(state, self.id, self.offsets.start);
         }

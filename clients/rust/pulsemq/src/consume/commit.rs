@@ -94,6 +94,9 @@ impl Group {
             }
             let owned = state.at_hand.is_none_or(|read| state.partitions.contains_key(&read.id));
             let unfinished = self.ack_last_read(state);
+            for id in &ids {
+                state.partitions.entry(*id).and_modify(|p| p.collected_from = None);
+            }
             let blocked = ids.iter().any(|id| state.partitions[id].acks.block_commits());
             state.notify();
             (owned, blocked, unfinished, uncommitted(state, &ids))
@@ -115,7 +118,7 @@ impl Group {
         // During a rebalance callback, the loop may still be working on its last read.
         let last = state.at_hand;
         if let Some(Read { id, offset, .. }) = last.filter(|_| !in_callback()) {
-            state.finish(id, offset..offset + 1);
+            state.partitions.entry(id).and_modify(|p| p.finish(offset..offset + 1));
         }
         let is_earlier = |id, p: &Partition| {
             last.is_none_or(|last| last.id != id || p.open.first_below(last.offset).is_some())

@@ -303,3 +303,28 @@ async fn only_an_error_that_needs_a_decision_ends_the_loop() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn in_manual_mode_only_the_application_commits_the_messages_of_a_handler() {
+    for closes in [true, false] {
+        let (broker, group) = FakeGroup::start(1, 3, super::handover_tests::manual()).await;
+        let group = Arc::new(group);
+        let mut handling = Loop::start(&group, 1);
+        handling.next().await.succeed();
+        let second = handling.next().await;
+        sleep(3 * SECOND).await;
+        assert_eq!(broker.committed(0), 0);
+        group.commit().await.unwrap();
+        second.succeed();
+        handling.next().await.succeed();
+        sleep(3 * SECOND).await;
+        if closes {
+            group.close().await;
+        } else {
+            broker.assign(0..0);
+            sleep(SECOND).await;
+            assert!(broker.has_handed_over());
+        }
+        assert_eq!(broker.committed(0), 1);
+    }
+}

@@ -43,6 +43,9 @@ pub struct Partition {
     pub position: Position, // to be returned
     /// In a group, the messages that were returned and are neither finished nor in a transaction.
     pub open: OpenSet,
+    /// In manual mode, the position before the first message that a handler has finished since the
+    /// application's last commit. The handler may only have collected it for a later write.
+    pub collected_from: Option<Position>,
     /// Counts the seeks and rewinds, each of which ends the earlier deliveries and handler calls.
     pub moves: u64,
     /// The handler calls that have returned, and wait for their sends.
@@ -68,10 +71,11 @@ impl Partition {
         self.open.first().map_or(self.position, |run| run.start)
     }
 
-    /// Returns the position before which the application has finished every message.
+    /// Returns the position that the consumer may commit.
     pub fn committable(&self) -> Position {
-        let (open, staged) = (self.first_open(), self.acks.staged.first());
-        staged.map(|run| run.start).filter(|staged| staged.offset < open.offset).unwrap_or(open)
+        let limits =
+            self.acks.staged.first().map(|run| run.start).into_iter().chain(self.collected_from);
+        limits.fold(self.first_open(), |a, b| if b.offset < a.offset { b } else { a })
     }
 
     /// Returns whether no successful commit covers a record that was returned.
@@ -201,6 +205,7 @@ impl State {
             owner_epoch,
             position: at(-1),
             open: OpenSet::default(),
+            collected_from: None,
             moves: 0,
             waiting_calls: 0,
             committed: None,
