@@ -83,8 +83,9 @@ public sealed record GroupOptions : ConsumerOptions
     public TimeSpan RebalanceTimeout { get; init; } = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// Gets how long the consumer can go without polling, marking or committing before it leaves
-    /// the group. It also limits each call of a handler. The default is 5 minutes.
+    /// Gets how long the consumer can go without polling, acking or committing before it leaves the
+    /// group. It also limits each call of a handler, and the time to ack a message in manual mode.
+    /// The default is 5 minutes.
     /// </summary>
     public TimeSpan PollInterval { get; init; } = TimeSpan.FromMinutes(5);
 
@@ -98,8 +99,8 @@ public sealed record GroupOptions : ConsumerOptions
     public int Concurrency { get; init; } = 1;
 
     /// <summary>
-    /// Gets whether a message is marked as processed when its handler returns, or when you request
-    /// the next one. The default is true.
+    /// Gets whether each message must be acked before the next read. The default is true. False selects
+    /// manual mode, in which many messages can be unacked at once. Acks are committed in both modes.
     /// </summary>
     public bool AutoMark { get; init; } = true;
 
@@ -111,8 +112,8 @@ public sealed record GroupOptions : ConsumerOptions
     public RebalanceCallback? OnAssigned { get; init; }
 
     /// <summary>
-    /// Gets the callback for partitions that are about to move to another consumer. Messages marked
-    /// as processed by the time it finishes are committed first.
+    /// Gets the callback for partitions that are about to move to another consumer. Messages that
+    /// are acked by the time it finishes are committed first.
     /// </summary>
     public RebalanceCallback? OnRevoked { get; init; }
 

@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace PulseMQ;
 
 /// <summary>
@@ -7,10 +5,10 @@ namespace PulseMQ;
 /// at-least-once delivery.
 /// </summary>
 /// <remarks>
-/// A message counts as processed when its handler returns, or when you request the next one. Its
-/// offset is committed in the background. Only one task may read at a time; all other members are
-/// thread-safe. Seeking or pausing an unassigned partition does nothing, because a rebalance can
-/// move a partition at any time.
+/// A message is finished only when its handler succeeds or you ack it. Its offset is then committed
+/// in the background. Only one task may read at a time; all other members are thread-safe. Seeking
+/// or pausing an unassigned partition does nothing, because a rebalance can move a partition at any
+/// time.
 /// </remarks>
 public sealed class GroupConsumer : IGroupConsumer
 {
@@ -36,7 +34,7 @@ public sealed class GroupConsumer : IGroupConsumer
         {
             OnGap = (partition, from, to) => offsets.Owned[partition].AddGap(from, to),
         };
-        handout = new(cluster.Loop, fetcher, offsets, options.AutoMark, new(options.PollInterval));
+        handout = new(cluster.Loop, fetcher, offsets, options);
         member = new(cluster, join, options, this, fetcher, offsets, handout);
         cluster.Register(member, deadline => member.Close(deadline, false), options.SessionTimeout);
         cluster.Loop.Start(member.Run);
@@ -71,31 +69,45 @@ public sealed class GroupConsumer : IGroupConsumer
     }
 
     /// <summary>
-    /// Yields each message as it arrives, until the consumer is closed. If the loop exits early,
-    /// its last message is redelivered unless it was marked or committed. With
-    /// <c>AutoMark</c>, never read ahead, as <c>Parallel.ForEachAsync</c> and <c>Chunk</c> do.
+    /// Yields each message as it arrives, until the consumer is closed. Ack each message before the
+    /// next iteration, or it throws <see cref="ErrorKind.Unfinished"/>. If the loop exits early, its
+    /// last message is redelivered unless it was acked.
     /// </summary>
-    public IAsyncEnumerator<ConsumerRecord> GetAsyncEnumerator(
-        CancellationToken cancellationToken = default) =>
-        options.AutoMark
-            ? ReadAhead.Guard(
-                cluster.Loop,
-                Read(cancellationToken),
-                "commit messages before they are processed. Use PollAsync, and finish each batch "
-                + "before the next poll.",
-                handout.Positions.IsMarked)
-            : Read(cancellationToken);
+    public async IAsyncEnumerator<ConsumerRecord> GetAsyncEnumerator(
+        CancellationToken cancellationToken = default)
+    {
+        Polling.Poll<ConsumerRecord> poll = PollAsync;
+        ConsumerRecord? current = null;
+        handout.Enumerating = true;
+        try
+        {
+            while (await Polling.Next(poll, cancellationToken).ConfigureAwait(false) is { } record)
+            {
+                yield return current = record;
+
+                // In manual mode, another task may still ack the record.
+                current = options.AutoMark ? record : null;
+            }
+        }
+        finally
+        {
+            lock (cluster.Loop.Gate)
+            {
+                handout.Leave(current);
+            }
+        }
+    }
 
     /// <inheritdoc/>
     public Task HandleAsync(
         Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel = default)
     {
-        return options.Concurrency == 1
-            ? HandleInLoop(Process, cancel)
-            : HandleBatchesAsync(1, (records, stop) => Process(records[0], stop), cancel);
+        // Staying with one partition for a while keeps only one stored batch decoded.
+        var keepTurns = options.Concurrency == 1;
+        return new HandlerLoop(cluster, Group, options, handout, 1, keepTurns, Process).Run(cancel);
 
-        Task Process(ConsumerRecord record, CancellationToken stop) =>
-            Telemetry.Process(record, Group, () => handler(record, stop));
+        Task Process(IReadOnlyList<ConsumerRecord> records, CancellationToken stop) =>
+            Telemetry.Process(records[0], Group, () => handler(records[0], stop));
     }
 
     /// <inheritdoc/>
@@ -113,17 +125,30 @@ public sealed class GroupConsumer : IGroupConsumer
         CancellationToken cancel = default)
     {
         Require.Positive(max, nameof(max));
-        return new HandlerLoop(cluster, Group, options, handout, max, handler).Run(cancel);
+        return new HandlerLoop(cluster, Group, options, handout, max, false, handler).Run(cancel);
     }
 
     /// <inheritdoc/>
-    public void MarkProcessed(ConsumerRecord record)
+    public void Ack(ConsumerRecord record) => Ack(record, skipAborted: false);
+
+    /// <inheritdoc/>
+    public void Ack(IEnumerable<ConsumerRecord> records)
     {
+        // A lazy sequence must not run under the gate.
+        var list = records as IReadOnlyList<ConsumerRecord> ?? [.. records];
         lock (cluster.Loop.Gate)
         {
-            handout.Mark(record);
+            handout.Activity.Touch();
+            for (int index = 0, count; index < list.Count; index += count)
+            {
+                count = OwnedPartition.RunLength(list, index);
+                handout.Ack(list[index], count);
+            }
         }
     }
+
+    /// <inheritdoc/>
+    public void MarkProcessed(ConsumerRecord record) => Ack(record, skipAborted: true);
 
     /// <inheritdoc/>
     public async Task CommitAsync(CancellationToken cancel = default)
@@ -131,9 +156,9 @@ public sealed class GroupConsumer : IGroupConsumer
         List<OwnedPartition> blocked;
         lock (cluster.Loop.Gate)
         {
-            handout.MarkAll();
-            blocked = offsets.Active()
-                .FindAll(each => each.Committable.Offset < each.Processed.Offset);
+            handout.AckLastRead();
+            blocked = offsets.Active().FindAll(each => each.Staged is not null
+                || (each.NeedsRewind && !each.Open.IsEmpty));
         }
 
         await CommitMarkedAsync(cancel).ConfigureAwait(false);
@@ -164,7 +189,7 @@ public sealed class GroupConsumer : IGroupConsumer
         var place = await cluster.Pin(partition, to, cancel).ConfigureAwait(false);
         lock (cluster.Loop.Gate)
         {
-            handout.Positions.Seek(partition, place);
+            handout.Open.Seek(partition, place);
         }
     }
 
@@ -191,57 +216,12 @@ public sealed class GroupConsumer : IGroupConsumer
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    /// <summary>Runs a handler as the body of a loop, so a commit covers its message.</summary>
-    private async Task HandleInLoop(
-        Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel)
+    private void Ack(ConsumerRecord record, bool skipAborted)
     {
-        using var work = CancellationTokenSource.CreateLinkedTokenSource(cancel, handout.GaveUp);
-        handout.HandlingInLoop = true;
-        handout.InsideHandler.Value = true;
-        try
+        lock (cluster.Loop.Gate)
         {
-            await foreach (var record in this.WithCancellation(cancel).ConfigureAwait(false))
-            {
-                await handler(record, work.Token).ConfigureAwait(false);
-
-                // A canceled handler may have returned early.
-                handout.GaveUp.ThrowIfCancellationRequested();
-            }
-        }
-        catch (OperationCanceledException) when (work.IsCancellationRequested)
-        {
-            cancel.ThrowIfCancellationRequested();
-        }
-        catch (MqException e) when (e.Temporary)
-        {
-            handout.Status.HandlerLoopEnded(e);
-            throw;
-        }
-        finally
-        {
-            handout.HandlingInLoop = false;
-        }
-    }
-
-    private async IAsyncEnumerator<ConsumerRecord> Read(CancellationToken cancel)
-    {
-        Polling.Poll<ConsumerRecord> poll = PollAsync;
-        ConsumerRecord? atHand = null;
-        handout.Enumerating = true;
-        try
-        {
-            while (await Polling.Next(poll, cancel).ConfigureAwait(false) is { } record)
-            {
-                yield return atHand = record;
-                atHand = null;
-            }
-        }
-        finally
-        {
-            lock (cluster.Loop.Gate)
-            {
-                handout.Leave(atHand);
-            }
+            handout.Activity.Touch();
+            handout.Ack(record, 1, skipAborted);
         }
     }
 

@@ -39,6 +39,12 @@ public enum ErrorKind
 
     /// <summary>A flush or close found failed sends whose errors nobody has received.</summary>
     SendsFailed,
+
+    /// <summary>
+    /// A message was not acked before the next read or a commit, and will be redelivered. The
+    /// consumer stays usable.
+    /// </summary>
+    Unfinished,
 }
 
 /// <summary>
@@ -113,6 +119,9 @@ public class MqException : Exception
 
     internal static MqException Closed(string what) =>
         new(ErrorKind.Closed, $"the {what} is closed");
+
+    internal static MqException Unfinished(Partition partition, long offset, string when, string advice) =>
+        new(ErrorKind.Unfinished, $"{partition} offset {offset} was not acked {when}, and will be redelivered. {advice}");
 
     /// <summary>Creates a connection error whose message already describes its cause.</summary>
     internal static MqException Unreachable(string message, Exception cause) =>

@@ -23,6 +23,9 @@ public sealed class Producer : IProducer
         cluster.Producers.Open(options);
     }
 
+    /// <summary>The handler call that a send belongs to. A requester reports its own failures.</summary>
+    private HandlerSends? Call => buffer.Options.ReportsFailures ? HandlerSends.Current : null;
+
     /// <inheritdoc/>
     public Task<SendResult> SendAsync(
         string topic, string value, string? key = null, CancellationToken cancel = default)
@@ -36,7 +39,7 @@ public sealed class Producer : IProducer
     {
         if (cancel.IsCancellationRequested)
         {
-            return Task.FromCanceled<SendResult>(cancel);
+            return Canceled(record, cancel);
         }
 
         // This method is not async, because the record must know which task its sender has.
@@ -65,7 +68,11 @@ public sealed class Producer : IProducer
     public async ValueTask<Task<SendResult>> SubmitAsync(
         ProducerRecord record, CancellationToken cancel = default)
     {
-        cancel.ThrowIfCancellationRequested();
+        if (cancel.IsCancellationRequested)
+        {
+            await Canceled(record, cancel).ConfigureAwait(false);
+        }
+
         var send = Prepare(record, out var body);
         Task taken;
         lock (cluster.Loop.Gate)
@@ -84,6 +91,11 @@ public sealed class Producer : IProducer
         lock (cluster.Loop.Gate)
         {
             result = buffer.TryAdd(send, body) ? send.Record.Task : null;
+        }
+
+        if (result is not null)
+        {
+            Call?.Add(send.Record, Task.CompletedTask);
         }
 
         return result is not null;
@@ -112,8 +124,25 @@ public sealed class Producer : IProducer
 
     private Task Close(TimeSpan timeout) => cluster.Loop.Run(() => buffer.Close(Deadline.After(timeout)));
 
-    private Task Add(in UnroutedRecord send, in RecordBody body, CancellationToken cancel) =>
-        buffer.TryAdd(send, body) ? Task.CompletedTask : buffer.AddWhenRoom(send, body, cancel);
+    private Task Add(in UnroutedRecord send, in RecordBody body, CancellationToken cancel)
+    {
+        var taken = buffer.TryAdd(send, body) ? Task.CompletedTask : buffer.AddWhenRoom(send, body, cancel);
+        Call?.Add(send.Record, taken);
+        return taken;
+    }
+
+    /// <summary>A canceled send fails its handler call, because the handler may never await it.</summary>
+    private Task<SendResult> Canceled(ProducerRecord record, CancellationToken cancel)
+    {
+        if (Call is { } call)
+        {
+            var unsent = new PendingRecord(record, 0, null);
+            unsent.SetCanceled(cancel);
+            call.Add(unsent, Task.CompletedTask);
+        }
+
+        return Task.FromCanceled<SendResult>(cancel);
+    }
 
     private UnroutedRecord Prepare(ProducerRecord record, out RecordBody body, bool cancelable = false)
     {

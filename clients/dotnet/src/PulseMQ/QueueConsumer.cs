@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace PulseMQ;
 
 /// <summary>
@@ -36,19 +34,33 @@ public sealed class QueueConsumer : IQueueConsumer
     }
 
     /// <summary>
-    /// Yields each job as it arrives, until the consumer is closed. Unless you choose another
-    /// outcome, a job is acked when the loop continues and nacked when the loop exits early. If
-    /// it exits after the token was canceled, the job is released without counting an attempt.
-    /// Never read ahead, as <c>Parallel.ForEachAsync</c> and <c>Chunk</c> do.
+    /// Yields each job as it arrives, until the consumer is closed. Ack or otherwise settle each job
+    /// before the next iteration, or it nacks the job and throws <see cref="ErrorKind.Unfinished"/>.
+    /// A loop that exits early nacks its unsettled job. If it exits after the token was canceled, the
+    /// job is released without counting an attempt.
     /// </summary>
-    public IAsyncEnumerator<QueueMessage> GetAsyncEnumerator(
-        CancellationToken cancellationToken = default) =>
-        ReadAhead.Guard(
-            cluster.Loop,
-            Read(cancellationToken),
-            "ack jobs before they have run. Use HandleAsync with Concurrency, or PollAsync.",
-            job => job is { Outcome: not null, Passed: false },
-            job => member.Inbox.Pass(job, Settlement.Release));
+    public async IAsyncEnumerator<QueueMessage> GetAsyncEnumerator(
+        CancellationToken cancellationToken = default)
+    {
+        Polling.Poll<QueueMessage> poll = PollAsync;
+        while (await Polling.Next(poll, cancellationToken).ConfigureAwait(false) is { } job)
+        {
+            job.InLoop = true;
+            try
+            {
+                yield return job;
+                cancellationToken.ThrowIfCancellationRequested();
+                member.Inbox.MoveOn(job);
+            }
+            finally
+            {
+                var (outcome, reason) = cancellationToken.IsCancellationRequested
+                    ? (Settlement.Release, "")
+                    : (Settlement.Nack, "the worker's loop exited before the job finished");
+                member.Inbox.Pass(job, outcome, reason);
+            }
+        }
+    }
 
     /// <inheritdoc/>
     public Task HandleAsync(
@@ -127,26 +139,9 @@ public sealed class QueueConsumer : IQueueConsumer
             member.Inbox.Status.HandlerLoopEnded(e);
             throw;
         }
-    }
-
-    private async IAsyncEnumerator<QueueMessage> Read(CancellationToken cancel)
-    {
-        Polling.Poll<QueueMessage> poll = PollAsync;
-        while (await Polling.Next(poll, cancel).ConfigureAwait(false) is { } message)
+        finally
         {
-            message.InLoop = true;
-            try
-            {
-                yield return message;
-                member.Inbox.Pass(message, Settlement.Ack);
-            }
-            finally
-            {
-                var (outcome, reason) = cancel.IsCancellationRequested
-                    ? (Settlement.Release, "")
-                    : (Settlement.Nack, "the worker's loop exited before the job finished");
-                member.Inbox.Pass(message, outcome, reason);
-            }
+            await member.Inbox.SendsEnded().ConfigureAwait(false);
         }
     }
 
@@ -155,14 +150,15 @@ public sealed class QueueConsumer : IQueueConsumer
         bool inBackground,
         CancellationToken stop)
     {
+        Polling.Poll<QueueMessage> poll = PollAsync;
         while (true)
         {
             try
             {
-                await using var jobs = Read(stop);
-                while (await jobs.MoveNextAsync())
+                while (await Polling.Next(poll, stop) is { } job)
                 {
-                    await Process(jobs.Current, handler, stop);
+                    job.InLoop = true;
+                    await Process(job, handler, stop);
                 }
 
                 return;
@@ -184,25 +180,66 @@ public sealed class QueueConsumer : IQueueConsumer
         CancellationToken stop)
     {
         using var work = CancellationTokenSource.CreateLinkedTokenSource(stop, message.LeaseLost);
+        var sends = HandlerSends.Begin();
         try
         {
             await Telemetry.Process(message.Record, Group, () => handler(message, work.Token));
         }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested || message.IsLost)
-        {
-            member.Inbox.Pass(message, Settlement.Release);
-        }
         catch (Exception e)
         {
-            var failure = Failures.Printable(e);
-            cluster.Loop.Warn($"the handler failed for {message.Record}", failure);
-            if (e is DeserializationException && message is { IsLastAttempt: true, Outcome: null })
-            {
-                await SnoozeUnlessDeadLettered(message);
-            }
-
-            member.Inbox.Pass(message, Settlement.Nack, Failures.Reason(failure));
+            sends.End();
+            await Fail(message, e, stop);
+            return;
         }
+
+        if (!sends.End() || message.Outcome is not null)
+        {
+            member.Inbox.Pass(message, Settlement.Ack);
+            return;
+        }
+
+        await sends.Buffered.WaitAsync(message.LeaseLost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        member.Inbox.AddSending(1);
+        _ = AckAfterSends(message, sends, stop);
+    }
+
+    private async Task AckAfterSends(QueueMessage message, HandlerSends sends, CancellationToken stop)
+    {
+        try
+        {
+            // A job whose lease is lost is never acked, so that wait may end early.
+            if (await sends.Wait(message.LeaseLost) is { } error && message is { Outcome: null, Transaction: null })
+            {
+                sends.MarkReported();
+                await Fail(message, error, stop);
+            }
+            else
+            {
+                member.Inbox.Pass(message, Settlement.Ack);
+            }
+        }
+        finally
+        {
+            member.Inbox.AddSending(-1);
+        }
+    }
+
+    private async Task Fail(QueueMessage message, Exception error, CancellationToken stop)
+    {
+        if (error is OperationCanceledException && (stop.IsCancellationRequested || message.IsLost))
+        {
+            member.Inbox.Pass(message, Settlement.Release);
+            return;
+        }
+
+        var failure = Failures.Printable(error);
+        cluster.Loop.Warn($"the handler failed for {message.Record}", failure);
+        if (error is DeserializationException && message is { IsLastAttempt: true, Outcome: null })
+        {
+            await SnoozeUnlessDeadLettered(message);
+        }
+
+        member.Inbox.Pass(message, Settlement.Nack, Failures.Reason(failure));
     }
 
     /// <summary>Returns the group's own dead-letter topic, or else the topic's.</summary>
@@ -210,20 +247,10 @@ public sealed class QueueConsumer : IQueueConsumer
     {
         const string Key = "dead.letter.topic";
         var admin = new Admin(cluster);
-        try
-        {
-            var own = (await admin.GetQueueConfigAsync(Group)).GetValueOrDefault(Key, "@topic");
-            if (own != "@topic" && own != topic)
-            {
-                return own;
-            }
-        }
-        catch (MqException e) when (e.Code == Protocol.Code.UnknownCommand)
-        {
-            // An older broker has only the topic's setting.
-        }
-
-        return (await admin.DescribeTopicAsync(topic)).Settings.GetValueOrDefault(Key, "");
+        var own = (await admin.GetQueueConfigAsync(Group)).GetValueOrDefault(Key, "@topic");
+        return own != "@topic" && own != topic
+            ? own
+            : (await admin.DescribeTopicAsync(topic)).Settings.GetValueOrDefault(Key, "");
     }
 
     /// <summary>Keeps a job that cannot be read from being skipped.</summary>

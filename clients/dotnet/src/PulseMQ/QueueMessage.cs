@@ -2,8 +2,8 @@ namespace PulseMQ;
 
 /// <summary>
 /// A job leased to this worker. The client extends the lease until you ack, nack, reject, snooze or
-/// release the job. The first outcome counts, and later calls return its task. After the automatic
-/// ack of a loop or handler, a different outcome fails with <see cref="InvalidOperationException"/>.
+/// release the job. The first outcome counts, and later calls return its task. Once the SDK has
+/// settled a job for its handler or loop, a different outcome fails with <see cref="InvalidOperationException"/>.
 /// </summary>
 /// <remarks>
 /// The returned task completes when the outcome is on the broker's disk, and awaiting it is
@@ -85,7 +85,7 @@ public sealed class QueueMessage
     /// <summary>Whether the worker's loop moved on before the job had an outcome.</summary>
     internal bool Passed { get; set; }
 
-    /// <summary>Whether a loop or handler has the job, and will settle it when it ends.</summary>
+    /// <summary>Whether a loop or handler has the job, so it is known to be running.</summary>
     internal bool InLoop { get; set; }
 
     /// <summary>
@@ -94,7 +94,23 @@ public sealed class QueueMessage
     /// </summary>
     public T ValueAs<T>() => serializer.Decode<T>(Record);
 
-    /// <summary>Acknowledges the job as done.</summary>
+    /// <summary>
+    /// Acknowledges the job as done, without waiting for the broker. A failure goes to
+    /// <see cref="ClientOptions.OnWarning"/>. It does nothing if the job is already settled.
+    /// </summary>
+    public void Ack()
+    {
+        if (inbox is null)
+        {
+            Outcome ??= Settlement.Ack;
+        }
+        else
+        {
+            inbox.AckLocally(this);
+        }
+    }
+
+    /// <summary>Acknowledges the job as done. The task completes when the broker has stored the ack.</summary>
     public Task AckAsync() => Settle(Settlement.Ack);
 
     /// <summary>
@@ -132,26 +148,18 @@ public sealed class QueueMessage
     }
 
     /// <summary>
-    /// Returns a failed task if a call would extend a settled job, or contradict an automatic ack.
+    /// Returns a failed task if a call would extend a settled job, or contradict an automatic outcome.
     /// </summary>
     internal Task? Conflict(Settlement outcome)
     {
-        var fails = outcome == Settlement.Extend || (Passed && Outcome == Settlement.Ack);
-        if (Outcome is null || Outcome == outcome || !(fails || Passed))
+        if (Outcome is null || Outcome == outcome || !(outcome == Settlement.Extend || Passed))
         {
             return null;
         }
 
-        var text = $"{outcome} has no effect on {Record}, which was already settled with {Outcome}";
-        if (Passed)
-        {
-            // The application may not await the result, and its loop is losing failed jobs.
-            text += " when its loop or handler moved on; finish each job before reading the next, "
-                + "or use HandleAsync with Concurrency";
-            inbox?.Loop.Warn(text);
-        }
-
-        return fails ? Loop.Failed(new InvalidOperationException(text)) : null;
+        return Loop.Failed(new InvalidOperationException(
+            $"{outcome} has no effect on {Record}, which was already settled with {Outcome}"
+            + (Passed ? " when its handler or loop moved on" : "")));
     }
 
     private Task Settle(Settlement outcome, TimeSpan delay = default, string reason = "")

@@ -18,6 +18,7 @@ internal static class Adapter
     {
         NotSupportedException => "UNSUPPORTED",
         MqException { Kind: ErrorKind.Closed } => "CLOSED",
+        MqException { Kind: ErrorKind.Unfinished } => "UNFINISHED",
         MqException { Kind: ErrorKind.Callback } => "OTHER",
         MqException { Kind: ErrorKind.BufferFull } => "BUFFER_FULL",
         SendException { Kind: ErrorKind.Timeout } => "DELIVERY_TIMEOUT",

@@ -9,7 +9,7 @@ internal static class ConsumerVerbs
 
     private static readonly GroupOptions Defaults = new();
 
-    private delegate Task<string> Step<T>(Func<T, string> describe);
+    private delegate Task<string> Step<T>(Request request, Func<T, string> describe);
 
     public static async Task<Verbs> Consumer(MqClient client, Request made)
     {
@@ -22,12 +22,12 @@ internal static class ConsumerVerbs
         };
         var consumer = client.CreateConsumer(options);
         await consumer.AssignAsync(made.Topic, made.Start);
-        var next = Steps(consumer, _ => { });
+        var next = Steps(consumer, () => { }, (_, _) => { });
         return r => r.Verb switch
         {
-            "next" => next(Describe),
+            "next" => next(r, Describe),
             "take" => Take(next, r),
-            "poll" => Poll(consumer.PollAsync, r),
+            "poll" => Poll(consumer.PollAsync, r, _ => { }),
             "seek" => consumer.SeekAsync(r.Partition, r.Offset),
             "pause" => Task.Run(() => consumer.Pause(r.Partition)),
             "resume" => Task.Run(() => consumer.Resume(r.Partition)),
@@ -56,25 +56,64 @@ internal static class ConsumerVerbs
             OnLost = (_, partitions) => Counted(lost += partitions.Count, "throw", "throw_on_revoke"),
         };
         var consumer = client.CreateGroupConsumer(made.Group, [made.Topic], options);
-        var next = Steps(consumer, record =>
+        var records = new Unacked<ConsumerRecord>(record => record, consumer.Ack);
+        var handling = Task.CompletedTask;
+        ConsumerRecord last = null!;
+        var next = Steps(consumer, BeforeRead, (record, r) =>
         {
             _ = made["decode"] == "json" ? client.Decode<long>(record) : 0;
-            TransactionVerbs.AckLast[made.Target] = tx => tx.Ack(consumer, record);
+            records.Add(last = record, r);
         });
+        TransactionVerbs.AckLast[made.Target] = (tx, r) => tx.Ack(consumer, records.Take(last, r));
         return r => r.Verb switch
         {
-            "next" => next(Describe),
+            "next" => next(r, Describe),
             "take" => Take(next, r),
             "assignment" =>
                 Task.FromResult($"owned={assigned - revoked - lost} revoked={revoked} lost={lost}"),
             "seek" => consumer.SeekAsync(r.Partition, r.Offset),
             "pause" => Task.Run(() => consumer.Pause(r.Partition)),
             "resume" => Task.Run(() => consumer.Resume(r.Partition)),
-            "poll" => Poll(consumer.PollAsync, r),
-            "commit" => consumer.CommitAsync(),
+            "poll" => PollGroup(r),
+            "ack" => Task.Run(() => Ack([.. r.List("offsets").Select(n => records.Held(r, long.Parse(n, null)))])),
+            "commit" => Commit(),
+            "handle" => Task.Run(() => { handling = Handle(consumer, r); }),
+            "handling" => Task.FromResult(Status(handling)),
             "close" => consumer.CloseAsync(r.Timeout),
             _ => throw new NotSupportedException(r.Verb),
         };
+
+        void BeforeRead()
+        {
+            if (options.AutoMark)
+            {
+                records.AckReturned();
+            }
+        }
+
+        void Ack(ConsumerRecord[] held)
+        {
+            if (held is [var one])
+            {
+                consumer.Ack(one);
+            }
+            else
+            {
+                consumer.Ack(held);
+            }
+        }
+
+        Task PollGroup(Request r)
+        {
+            BeforeRead();
+            return Poll(consumer.PollAsync, r, record => records.Add(record, r));
+        }
+
+        Task Commit()
+        {
+            records.AckReturned();
+            return consumer.CommitAsync();
+        }
 
         Task<int> Counted(int count, params string?[] failing) => failing.Contains(made["callbacks"])
             ? throw new InvalidOperationException("the callback failed")
@@ -93,19 +132,19 @@ internal static class ConsumerVerbs
         var consumer = client.CreateQueueConsumer(made.Group, [made.Topic], options);
         QueueMessage last = null!;
         var handling = Task.CompletedTask;
-        var next = Steps(consumer, message =>
-        {
-            last = message;
-            TransactionVerbs.AckLast[made.Target] = tx => tx.Ack(message);
-        });
+        var jobs = new Unacked<QueueMessage>(job => job.Record, job => job.Ack());
+        var next = Steps(consumer, jobs.AckReturned, (job, r) => jobs.Add(last = job, r));
+        TransactionVerbs.AckLast[made.Target] = (tx, r) => tx.Ack(jobs.Take(last, r));
         return r => (r["as"] ?? r.Verb) switch
         {
-            "next" => next(job => $"{Describe(job.Record)} attempt={job.Attempt}"),
-            "ack" => last.AckAsync(),
-            "nack" => last.NackAsync(r.Time("delay") ?? default, r["reason"] ?? ""),
-            "reject" => last.RejectAsync(r["reason"] ?? ""),
-            "release" => last.ReleaseAsync(),
-            "snooze" => last.SnoozeAsync(r.Time("delay") ?? default),
+            "next" => next(r, job => $"{Describe(job.Record)} attempt={job.Attempt}"),
+            "ack" => jobs.Take(last, r).AckAsync(),
+            "nack" => jobs.Take(last, r).NackAsync(r.Time("delay") ?? default, r["reason"] ?? ""),
+            "reject" => jobs.Take(last, r).RejectAsync(r["reason"] ?? ""),
+            "release" => jobs.Take(last, r).ReleaseAsync(),
+            "snooze" => jobs.Take(last, r).SnoozeAsync(r.Time("delay") ?? default),
+            "handle" when r["via"] is not null =>
+                Task.Run(() => { handling = consumer.HandleAsync((job, _) => Forward([job.Record], r)); }),
             "handle" => Task.Run(() => { handling = Handle(consumer, r); }),
             "handling" => Task.FromResult(Status(handling)),
             "extend" => last.ExtendAsync(r.Time("delay") ?? default),
@@ -122,6 +161,23 @@ internal static class ConsumerVerbs
             ? throw new InvalidOperationException("the number is negative")
             : Task.Delay(number == 0 ? Timeout.Infinite : 0, stop));
 
+    private static Task Handle(GroupConsumer consumer, Request r) => r["batches"] == "true"
+        ? consumer.HandleBatchesAsync(500, (records, _) => Forward(records, r))
+        : consumer.HandleAsync((record, _) => Forward([record], r));
+
+    /// <summary>Sends each value, and waits only if the request has "observe".</summary>
+    private static async Task Forward(IReadOnlyList<ConsumerRecord> records, Request r)
+    {
+        foreach (var record in records)
+        {
+            Task sent = ProducerVerbs.Producers[r["via"]!].SendAsync(new(r["to"]!, record.Value));
+            if (r["observe"] == "true")
+            {
+                await sent.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
     private static string Status(Task handling) => handling switch
     {
         { IsCompleted: false } => "running=true",
@@ -131,11 +187,13 @@ internal static class ConsumerVerbs
 
     private static async Task<string> Poll(
         Func<int, TimeSpan, CancellationToken, ValueTask<IReadOnlyList<ConsumerRecord>>> poll,
-        Request r)
+        Request r,
+        Action<ConsumerRecord> received)
     {
         var summary = new Summary();
         foreach (var record in await poll(500, r.Time("wait") ?? Timeout.InfiniteTimeSpan, default))
         {
+            received(record);
             summary.Add(record);
         }
 
@@ -147,7 +205,7 @@ internal static class ConsumerVerbs
         var summary = new Summary();
         for (var left = r.Count("count"); left > 0; left--)
         {
-            if (await next(Add) == Closed)
+            if (await next(r, Add) == Closed)
             {
                 return Closed;
             }
@@ -163,19 +221,20 @@ internal static class ConsumerVerbs
     }
 
     /// <summary>Takes one step of the loop at each call; after an error it is begun anew.</summary>
-    private static Step<T> Steps<T>(IAsyncEnumerable<T> items, Action<T> received)
+    private static Step<T> Steps<T>(IAsyncEnumerable<T> items, Action beforeRead, Action<T, Request> received)
     {
         var loop = items.GetAsyncEnumerator();
-        return async describe =>
+        return async (request, describe) =>
         {
             try
             {
+                beforeRead();
                 if (!await loop.MoveNextAsync())
                 {
                     return Closed;
                 }
 
-                received(loop.Current);
+                received(loop.Current, request);
                 return describe(loop.Current);
             }
             catch (Exception e) when (e is MqException or DeserializationException)

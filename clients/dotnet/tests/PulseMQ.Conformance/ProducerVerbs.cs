@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text;
 
 namespace PulseMQ.Conformance;
@@ -8,13 +9,16 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
     private static readonly ProducerOptions Defaults = new();
 
     private readonly List<Task<string>> results = [];
-    private readonly Producer producer = client.CreateProducer(WithLinger(made) with
+    private readonly Producer producer = Producers[made.Target] = client.CreateProducer(WithLinger(made) with
     {
         Compression = Enum.Parse<Compression>(made["compression"] ?? "none", ignoreCase: true),
         BatchRecords = made.Count("batch_records") ?? Defaults.BatchRecords,
         BufferBytes = made.Count("buffer_bytes") ?? Defaults.BufferBytes,
         DeliveryTimeout = made.Time("delivery_timeout") ?? Defaults.DeliveryTimeout,
     });
+
+    /// <summary>The producers by object name.</summary>
+    public static ConcurrentDictionary<string, Producer> Producers { get; } = [];
 
     public static ProducerRecord Record(Request r, string value) =>
         new(r.Topic, Request.Bytes(value))

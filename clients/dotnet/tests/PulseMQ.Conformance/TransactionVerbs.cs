@@ -18,14 +18,14 @@ internal sealed class TransactionVerbs
             },
             made.Time("transaction_timeout"));
 
-    /// <summary>By object name, acknowledges the job or record from its last "next".</summary>
-    public static ConcurrentDictionary<string, Action<IMqTransaction>> AckLast { get; } = [];
+    /// <summary>By object name, acknowledges the job or record from its last "next", or a held one.</summary>
+    public static ConcurrentDictionary<string, Action<IMqTransaction, Request>> AckLast { get; } = [];
 
     public Task Perform(Request r) => r.Verb switch
     {
         "submit" => Accepted(() => Task.WhenAll(
             r.List("values").Select(v => transaction.SendAsync(ProducerVerbs.Record(r, v))))),
-        "ack" => Accepted(() => Task.Run(() => AckLast[r["from"]!](transaction))),
+        "ack" => Accepted(() => Task.Run(() => AckLast[r["from"]!](transaction, r))),
         "commit" => End(null),
         "abort" => End(new InvalidOperationException("refused")),
         _ => throw new NotSupportedException(r.Verb),

@@ -209,8 +209,9 @@ internal sealed class Fetcher
 
     /// <summary>
     /// Adds the buffered records of one partition, and skips that partition until it is released.
+    /// With keepTurn, the partition's turn lasts until its stored batch or AddHandlerTime ends it.
     /// </summary>
-    public bool TakeAndReserve(List<ConsumerRecord> into, Func<Partition, int> limitOf)
+    public bool TakeAndReserve(List<ConsumerRecord> into, Func<Partition, int> limitOf, bool keepTurn)
     {
         if (!Take(into, 1))
         {
@@ -237,7 +238,7 @@ internal sealed class Fetcher
         }
 
         // The partitions take turns.
-        if (ready.Peek() == cursor)
+        if (!keepTurn && ready.Peek() == cursor)
         {
             ready.Enqueue(ready.Dequeue());
         }

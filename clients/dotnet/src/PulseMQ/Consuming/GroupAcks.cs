@@ -7,19 +7,37 @@ internal sealed class StagedOffset(GroupAcks acks, OwnedPartition owned, Transac
     public OwnedPartition Owned => owned;
     public Transaction Transaction => transaction;
     public Place Next { get; set; } = Place.Unknown;
+
+    /// <summary>The records that the transaction has acked.</summary>
+    public OpenSet Held { get; } = new();
+
+    /// <summary>The error for an unfinished record that the offset would skip.</summary>
+    public MqException? Skipped { get; private set; }
+
+    /// <summary>Sets Skipped if a record before the offset is open.</summary>
+    public void NoteSkipped()
+    {
+        if (owned.Open.HasBelow(Next.Offset))
+        {
+            Skipped ??= MqException.Unfinished(
+                owned.Partition,
+                owned.FirstOpen.Offset,
+                "before a transaction that acks a later message",
+                "Add tx.Ack(consumer, record) for each message");
+        }
+    }
 }
 
 /// <summary>
 /// Tracks the records that transactions acknowledge, and rewinds a partition after an abort:
 /// "Offsets in a transaction" in docs/protocol/behaviour.md.
 /// </summary>
-internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets)
+internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets, OpenRecords open)
 {
     private readonly HashSet<OwnedPartition> rewinding = [];
     private readonly Backoff backoff = Backoff.Retry();
     private MqException? failure;
     private bool asking;
-    private bool warned;
 
     public string Group => offsets.Group;
 
@@ -33,24 +51,48 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
                 $"cannot acknowledge {record}: the consumer does not own the partition");
         }
 
+        if (owned.Staged?.Transaction == transaction && owned.Staged.Held.Find(record.Offset) is not null)
+        {
+            return null;
+        }
+
         if (Objection(transaction, owned, record.Offset) is { } reason)
         {
             throw new MqException(
                 Code.InvalidTransactionState, $"cannot acknowledge {record}: {reason}");
         }
 
-        if (!warned && record.Offset < owned.Processed.Offset)
-        {
-            warned = true;
-            loop.Warn(
-                "a transaction acked a message that already counts as processed, so its offset is "
-                + "also committed automatically; turn off AutoMark to collect several polls");
-        }
-
         var isNew = owned.Staged is null;
         var staged = owned.Staged ??= new(this, owned, transaction);
+        staged.Held.Add(owned.Open.Find(record.Offset)!.Value);
+        owned.Open.Remove(record.Offset, record.Offset + 1);
         staged.Next = record.Offset >= staged.Next.Offset ? Place.After(record) : staged.Next;
         return isNew ? staged : null;
+    }
+
+    /// <summary>
+    /// Throws if the offset would skip an open record. It first waits for the earlier handler calls
+    /// that are only open because of their sends.
+    /// </summary>
+    public async Task Seal(StagedOffset staged, CancellationToken cancel)
+    {
+        var owned = staged.Owned;
+        await fetcher.Changed.Until(
+            () => !owned.Sending.Any(call => call.FirstOffset < staged.Next.Offset), cancel: cancel);
+        if (owned.Staged == staged && !owned.Lost)
+        {
+            staged.NoteSkipped();
+        }
+
+        if (staged.Skipped is { } error)
+        {
+            throw error;
+        }
+
+        if (owned.Lost && owned.Open.HasBelow(staged.Next.Offset))
+        {
+            throw new MqException(Code.StaleEpoch, $"the consumer no longer owns {owned.Partition}");
+        }
     }
 
     public void Ended(StagedOffset staged, bool committed, bool unknown)
@@ -65,34 +107,27 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
         owned.Staged = null;
         if (committed)
         {
-            owned.AckFrom = next.Offset;
-            owned.Processed = next.Offset > owned.Processed.Offset ? next : owned.Processed;
             owned.Confirm(next);
+            owned.Advance();
+            return;
         }
-        else
+
+        foreach (var range in staged.Held.Ranges)
         {
-            owned.OutcomeUnknown = unknown;
-            NeedRewind(owned, next.Offset - 1);
+            owned.Open.Add(range);
         }
+
+        owned.MaybeCommitted = unknown ? next.Offset : null;
+        NeedRewind(owned);
     }
 
     /// <summary>
-    /// Makes the next poll rewind every partition that has unprocessed records. An aborted
-    /// transaction's function may have failed before it acknowledged them. A partition with an open
-    /// transaction is left to that transaction.
+    /// Makes the next poll rewind every partition that has open records. An aborted transaction's
+    /// function may have failed before it acknowledged them. A partition with an open transaction is
+    /// left to that transaction.
     /// </summary>
-    public void RewindUnprocessed()
-    {
-        foreach (var owned in offsets.Active())
-        {
-            if (owned is { Aborted: null, Staged: null, Lost: false }
-                && owned.Processed.Offset < owned.Given.Offset)
-            {
-                // No record has failed, so any of them can still be acknowledged.
-                NeedRewind(owned, long.MinValue);
-            }
-        }
-    }
+    public void RewindUnprocessed() =>
+        offsets.Active().FindAll(owned => owned is { Staged: null, IsBusy: true }).ForEach(NeedRewind);
 
     /// <summary>
     /// Rewinds the partitions whose transactions did not commit. Returns false while the poll has
@@ -112,7 +147,7 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
         }
 
         rewinding.RemoveWhere(TryRewind);
-        var unknown = rewinding.FirstOrDefault(owned => owned.OutcomeUnknown);
+        var unknown = rewinding.FirstOrDefault(owned => owned.MaybeCommitted is not null);
         if (unknown is not null && !asking)
         {
             asking = true;
@@ -124,36 +159,32 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
 
     private string? Objection(Transaction transaction, OwnedPartition owned, long offset)
     {
-        if (offset < owned.AckFrom)
+        if (owned.Staged is { } other && other.Transaction != transaction)
         {
-            return "it is already committed, or comes before the consumer's start position";
-        }
-
-        if (offset >= owned.Given.Offset)
-        {
-            return "the consumer has rewound and will deliver it again";
-        }
-
-        if (owned.Staged is { } open && open.Transaction != transaction)
-        {
-            NeedRewind(owned, offset);
+            NeedRewind(owned);
             return "another transaction is open on this partition; process its messages in order";
         }
 
-        if (owned.OutcomeUnknown)
+        if (owned.Open.Find(offset) is null)
+        {
+            return offset >= Math.Max(owned.Given.Offset, owned.Processed.Offset)
+                ? "the consumer has rewound and will deliver it again"
+                : "it is already acked, committed or skipped, so an abort could not redeliver it";
+        }
+
+        if (owned.MaybeCommitted is not null)
         {
             return "the outcome of an earlier transaction is unknown; poll again";
         }
 
-        var retried = owned.Staged?.Next.Offset > owned.Aborted;
-        return owned.AwaitsRetry && offset > owned.Aborted && !retried
+        return owned.NeedsRewind && owned.Open.HasBelow(offset)
             ? "the transaction for an earlier message was aborted; poll again"
             : null;
     }
 
-    private void NeedRewind(OwnedPartition owned, long offset)
+    private void NeedRewind(OwnedPartition owned)
     {
-        owned.Aborted = owned.AwaitsRetry && owned.Aborted < offset ? owned.Aborted : offset;
+        owned.NeedsRewind = true;
         rewinding.Add(owned);
         fetcher.Changed.Pulse();
     }
@@ -170,20 +201,17 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
             return true;
         }
 
-        if (owned.Staged is not null || owned.OutcomeUnknown || owned.Call is not null)
+        if (owned is not { Staged: null, MaybeCommitted: null, Call: null })
         {
             return false;
         }
 
-        if (owned.Aborted is not null)
+        if (owned.NeedsRewind && !owned.Open.IsEmpty)
         {
-            (owned.Given, owned.Processed, owned.Aborted) = (owned.Resume, owned.Resume, null);
-            if (fetcher.Has(owned.Partition))
-            {
-                fetcher.Seek(owned.Partition, owned.Resume);
-            }
+            open.Rewind(owned, owned.FirstOpen);
         }
 
+        owned.NeedsRewind = false;
         return true;
     }
 
@@ -194,13 +222,15 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
         {
             var stored = await offsets.FetchCommitted(owned.Ownership);
             backoff.Reset();
-            if (owned.OutcomeUnknown)
+            if (owned.MaybeCommitted is { } staged)
             {
-                owned.OutcomeUnknown = false;
+                owned.MaybeCommitted = null;
+
+                // After a seek to an earlier position, an old commit proves nothing.
                 if (stored.Offset > owned.Committed)
                 {
-                    (owned.Committed, owned.AckFrom) = (stored.Offset, stored.Offset);
-                    owned.Resume = stored.Offset > owned.Resume.Offset ? stored : owned.Resume;
+                    owned.Confirm(stored);
+                    owned.Finish(0, Math.Min(stored.Offset, staged));
                 }
             }
         }

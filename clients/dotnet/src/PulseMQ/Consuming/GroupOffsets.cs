@@ -1,122 +1,5 @@
 namespace PulseMQ.Consuming;
 
-/// <summary>How far a partition that the member has taken over has come.</summary>
-internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
-{
-    // The last range without records that the reader has passed.
-    private (long From, Place To) gap;
-
-    public Ownership Ownership => ownership;
-    public Partition Partition => ownership.Partition;
-    public Place Given { get; set => field = Tracked(value); } = Place.Unknown;
-    public Place Processed { get; set => field = Tracked(PastGap(value)); } = Place.Unknown;
-    public long Committed { get; set; } = -1;
-
-    /// <summary>The offset at which the application's commit timed out, or -1.</summary>
-    public long TimedOut { get; set; } = -1;
-
-    public bool Offline => TimedOut > Committed && NeedsCommit;
-
-    public bool NeedsCommit => !Lost && Committable.Offset > Committed;
-
-    /// <summary>Whether no commit covers some record that the application was given.</summary>
-    public bool HasUncommitted => Given.Offset > Committed;
-
-    /// <summary>The handler call that is running, if there is one.</summary>
-    public HandlerCall? Call { get; set; }
-
-    /// <summary>Somebody else has it.</summary>
-    public bool Lost { get; set; }
-
-    /// <summary>Where reading continues after an abort: the committed or start position.</summary>
-    public Place Resume { get; set; } = Place.Unknown;
-
-    /// <summary>The first offset that a transaction may acknowledge.</summary>
-    public long AckFrom { get; set; } = -1;
-
-    /// <summary>The offset of the open transaction, if there is one.</summary>
-    public StagedOffset? Staged { get; set => field = Tracked(value); }
-
-    /// <summary>The last record of a transaction that did not commit, until the rewind.</summary>
-    public long? Aborted { get; set; }
-
-    /// <summary>Whether that transaction may have committed after all.</summary>
-    public bool OutcomeUnknown { get; set; }
-
-    public bool AwaitsRetry => Aborted >= Resume.Offset;
-
-    /// <summary>What can be committed without skipping a transaction's record.</summary>
-    public Place Committable =>
-        Staged is not null || OutcomeUnknown ? Place.Unknown
-            : Aborted is null ? Processed
-            : PastGap(Resume);
-
-    /// <summary>Whether the partition is in the list of active partitions.</summary>
-    public bool Listed { get; set; }
-
-    /// <summary>Whether there is nothing to mark, commit or rewind.</summary>
-    public bool IsIdle =>
-        Given.Offset <= Processed.Offset
-            && Processed.Offset <= Committed
-            && this is { Staged: null, Aborted: null, OutcomeUnknown: false };
-
-    /// <summary>Marks the records that were given, except those of a running call.</summary>
-    public void MarkGiven()
-    {
-        if (Call is { Before: var before } && before.Offset < Given.Offset)
-        {
-            Processed = before.Offset > Processed.Offset ? before : Processed;
-        }
-        else if (Given.Offset >= 0)
-        {
-            Processed = Given;
-        }
-    }
-
-    /// <summary>Counts a gap as processed as soon as the records before it are.</summary>
-    public void AddGap(long from, Place to)
-    {
-        gap = (from == gap.To.Offset ? gap.From : from, to);
-        Processed = PastGap(Processed);
-    }
-
-    /// <summary>
-    /// Follows the reader over a gap, or back after a truncation. A gap counts as processed unless
-    /// an earlier record is still unprocessed.
-    /// </summary>
-    public void ContinueAt(Place next)
-    {
-        gap = default;
-        if (next.Offset < Processed.Offset)
-        {
-            (Processed, Committed) = (next, Math.Min(Committed, next.Offset));
-        }
-        else if (Given.Offset <= Processed.Offset)
-        {
-            Processed = next;
-        }
-
-        Given = next;
-    }
-
-    /// <summary>Records a successful commit, which a seek may have overtaken.</summary>
-    public void Confirm(Place place)
-    {
-        TimedOut = -1;
-        Committed = Math.Max(Committed, place.Offset);
-        Resume = place.Offset > Resume.Offset && place.Offset <= Processed.Offset ? place : Resume;
-    }
-
-    private Place PastGap(Place place) =>
-        place.Offset >= gap.From && place.Offset < gap.To.Offset ? gap.To : place;
-
-    private T Tracked<T>(T value)
-    {
-        offsets.Activate(this);
-        return value;
-    }
-}
-
 /// <summary>Takes partitions over, and commits them.</summary>
 internal sealed class GroupOffsets(Cluster cluster, string group)
 {
@@ -133,11 +16,6 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
     /// still commit them with their owner epochs.
     /// </summary>
     public bool Closed { get; set; }
-
-    /// <summary>
-    /// Whether the application has marked or committed, here or in an earlier member.
-    /// </summary>
-    public bool KnownToCommit { get; set; }
 
     public List<Partition> Where(Func<OwnedPartition, bool> condition) =>
         [.. Owned.Values.Where(condition).Select(each => each.Partition)];
@@ -172,13 +50,7 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         var place = found.Offset >= 0 || start == Position.Earliest
             ? found
             : new Place(await cluster.Offset(ownership.Partition, start));
-        return new(ownership, this)
-        {
-            Processed = place,
-            Committed = found.Offset,
-            Resume = place,
-            AckFrom = place.Offset,
-        };
+        return new(ownership, this) { Processed = place, Committed = found.Offset };
     }
 
     public Task<Place> FetchCommitted(Ownership ownership) =>

@@ -3,18 +3,21 @@ using System.Diagnostics.CodeAnalysis;
 namespace PulseMQ.Consuming;
 
 /// <summary>
-/// One call of a group's handler. It keeps its own positions, because the handler may change the
-/// list. "before" is where the partition's previous call ended.
+/// One call of a group's handler. It keeps its own positions, because the handler may change the list.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer or wait handle.")]
-internal sealed class HandlerCall(OwnedPartition owned, List<ConsumerRecord> records, Place before)
+internal sealed class HandlerCall(OwnedPartition owned, List<ConsumerRecord> records)
 {
     private readonly CancellationTokenSource canceled = new();
+    private readonly int moves = owned.Moves;
 
     public OwnedPartition Owned => owned;
-    public List<ConsumerRecord> Records => records;
-    public Place Before => before;
+
+    /// <summary>The records, until the handler has returned.</summary>
+    public List<ConsumerRecord>? Records { get; set; } = records;
+
     public long FirstOffset { get; } = records[0].Offset;
+    public long NextOffset { get; } = records[^1].Offset + 1;
     public int Count { get; } = records.Count;
     public TimeSpan StartedAt { get; } = Deadline.Now;
 
@@ -22,6 +25,9 @@ internal sealed class HandlerCall(OwnedPartition owned, List<ConsumerRecord> rec
     public CancellationToken Canceled => canceled.Token;
 
     public bool IsCanceled => canceled.IsCancellationRequested;
+
+    /// <summary>Whether the call's success would still finish its records.</summary>
+    public bool Counts => !IsCanceled && !owned.NeedsRewind && owned.Moves == moves;
 
     // CancelAsync runs the application's callbacks on another thread.
     public void Cancel() => Loop.Forget(canceled.CancelAsync());

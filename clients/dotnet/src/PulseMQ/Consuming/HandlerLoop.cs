@@ -12,16 +12,18 @@ internal sealed class HandlerLoop(
     GroupOptions options,
     Handout handout,
     int max,
+    bool keepTurns,
     Func<IReadOnlyList<ConsumerRecord>, CancellationToken, Task> handler)
 {
     // Only partitions whose batch has outlasted the poll interval have a limit.
     private readonly Dictionary<Partition, PollLimit> limits = [];
     private Exception? failure;
+    private Func<Partition, int>? limitOf;
 
     public async Task Run(CancellationToken cancel)
     {
         cancel.ThrowIfCancellationRequested();
-        handout.BeginHandling(AdaptLimit);
+        handout.BeginHandling(AdaptLimit, keepTurns);
         var working = RunTasks(cancel);
         await working.WaitAsync(handout.GaveUp).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (Volatile.Read(ref failure) is { } first)
@@ -39,7 +41,7 @@ internal sealed class HandlerLoop(
         var tasks = Enumerable.Range(0, options.Concurrency)
             .Select(_ => Task.Run(() => Work(reading, stop, cancel), CancellationToken.None));
         await Task.WhenAll(tasks).ConfigureAwait(false);
-        handout.EndHandling();
+        await handout.EndHandling().ConfigureAwait(false);
     }
 
     private async Task Work(SemaphoreSlim reading, CancellationTokenSource stop, CancellationToken cancel)
@@ -69,7 +71,7 @@ internal sealed class HandlerLoop(
             await reading.WaitAsync(stop);
             try
             {
-                return await handout.BeginCall(LimitOf, stop);
+                return await handout.BeginCall(limitOf ??= LimitOf, stop);
             }
             catch (MqException e) when (e.Kind == ErrorKind.Closed)
             {
@@ -98,11 +100,18 @@ internal sealed class HandlerLoop(
     private async ValueTask Process(HandlerCall call, CancellationTokenSource stop, CancellationToken cancel)
     {
         var succeeded = false;
-        using var work = CancellationTokenSource.CreateLinkedTokenSource(cancel, call.Canceled);
+        var sends = HandlerSends.Begin();
+        using var work = cancel.CanBeCanceled
+            ? CancellationTokenSource.CreateLinkedTokenSource(cancel, call.Canceled)
+            : null;
         try
         {
-            call.Records.ForEach(record => Telemetry.Received(cluster, record, group));
-            await handler(call.Records, work.Token);
+            foreach (var record in call.Records!)
+            {
+                Telemetry.Received(cluster, record, group);
+            }
+
+            await handler(call.Records, work?.Token ?? call.Canceled);
             succeeded = true;
         }
         catch (Exception e)
@@ -113,10 +122,40 @@ internal sealed class HandlerLoop(
             }
         }
 
+        var sending = sends.End() && succeeded;
+        if (sending)
+        {
+            await sends.Buffered.WaitAsync(call.Canceled).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
         lock (cluster.Loop.Gate)
         {
             AdaptLimit(call);
-            handout.EndCall(call, succeeded);
+            handout.HandlerEnded(call);
+            if (!sending)
+            {
+                handout.EndCall(call, succeeded);
+                return;
+            }
+
+            handout.AwaitSends(call);
+        }
+
+        _ = EndAfterSends(call, sends, stop);
+    }
+
+    private async Task EndAfterSends(HandlerCall call, HandlerSends sends, CancellationTokenSource stop)
+    {
+        var error = await sends.Wait(call.Canceled);
+        if (error is not null)
+        {
+            sends.MarkReported();
+            Fail(error, stop);
+        }
+
+        lock (cluster.Loop.Gate)
+        {
+            handout.EndCall(call, error is null);
         }
     }
 
@@ -138,7 +177,7 @@ internal sealed class HandlerLoop(
     }
 
     private int LimitOf(Partition partition) =>
-        limits.TryGetValue(partition, out var limit) ? Math.Min(max, limit.Current) : max;
+        limits.Count > 0 && limits.TryGetValue(partition, out var limit) ? Math.Min(max, limit.Current) : max;
 
     private void AdaptLimit(HandlerCall call)
     {

@@ -4,18 +4,19 @@ namespace PulseMQ.Consuming;
 
 /// <summary>Hands a member's records to the application, and knows which it works on.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer or wait handle.")]
-internal sealed class Handout(
-    Loop loop, Fetcher fetcher, GroupOffsets offsets, bool autoMark, PollLimit limit)
+internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, GroupOptions options)
 {
-    // Like AtHand, but a close keeps them, because a later commit still covers their records.
-    private readonly List<OwnedPartition> lastPolled = [];
+    private readonly PollLimit limit = new(options.PollInterval);
+
+    // The partitions of the last read. A close keeps them, because a later commit still covers them.
+    private readonly HashSet<OwnedPartition> lastPolled = [];
     private readonly CancellationTokenSource gaveUp = new();
 
     // Canceled calls that have outlasted the poll interval. They keep only their slots.
     private readonly Dictionary<Partition, HandlerCall> detached = [];
-    private ConsumerRecord? lastRecord;
-    private TimeSpan lastRecordTakenAt;
     private bool handling;
+    private bool keepsTurns;
+    private int sending;
     private Action<HandlerCall>? onDetached;
 
     public Loop Loop => loop;
@@ -24,56 +25,64 @@ internal sealed class Handout(
 
     public ReadActivity Activity { get; } = new();
 
-    public ReadPositions Positions { get; } = new(loop, fetcher, offsets);
+    public OpenRecords Open { get; } = new(fetcher, offsets, options);
 
-    public GroupAcks Acks { get; } = new(loop, fetcher, offsets);
-
-    /// <summary>The partitions of the last poll's records, until the next poll.</summary>
-    public HashSet<OwnedPartition> AtHand { get; } = [];
+    public GroupAcks Acks => field ??= new(loop, fetcher, offsets, Open);
 
     /// <summary>Whether a loop of the application runs, which will come back.</summary>
     public bool Enumerating { get; set; }
 
-    /// <summary>Whether the body of that loop is the handler of <c>HandleAsync</c>.</summary>
-    public bool HandlingInLoop { get; set; }
-
-    /// <summary>Whether the calling code is part of that handler.</summary>
-    public AsyncLocal<bool> InsideHandler { get; } = new();
+    /// <summary>Whether the calling code is part of a rebalance callback.</summary>
+    public AsyncLocal<bool> InsideCallback { get; } = new();
 
     /// <summary>Whether a callback runs.</summary>
     public bool Withheld { get; set; }
 
     /// <summary>Whether a partition of the last poll was lost before it was committed.</summary>
-    public bool LostUncommitted => lastPolled.Exists(owned => owned.Lost && owned.HasUncommitted);
+    public bool LostUncommitted => lastPolled.Any(owned => owned.Lost && owned.HasUncommitted);
 
     /// <summary>Canceled when a close stops waiting for a handler or a loop.</summary>
     public CancellationToken GaveUp => gaveUp.Token;
 
-    public bool HasCalls => Activity.Calls.Count > 0;
+    public bool HasCalls => Activity.Calls.Count + sending > 0;
 
     /// <summary>Whether a close has to wait for a handler or a loop.</summary>
     public bool IsWorking =>
-        !gaveUp.IsCancellationRequested && (HasCalls || (Enumerating && AtHand.Count > 0));
+        !gaveUp.IsCancellationRequested
+            && (HasCalls || (Enumerating && lastPolled.Any(owned => owned.Staged is not null || InLastPoll(owned))));
+
+    /// <summary>Returns whether a record that the last poll returned from a partition is open.</summary>
+    public bool InLastPoll(OwnedPartition owned) =>
+        owned.IsBusy && owned.Open.HasFrom(owned.PolledFrom) && lastPolled.Contains(owned);
 
     public async ValueTask<List<ConsumerRecord>> Poll(
         int max, Deadline deadline, CancellationToken cancel)
     {
+        cancel.ThrowIfCancellationRequested();
+        Deadline due;
         lock (loop.Gate)
         {
-            if (HandlingInLoop && lastRecord is not null)
-            {
-                fetcher.AddHandlerTime(lastRecord.Partition, Deadline.Now - lastRecordTakenAt);
-            }
-
-            FinishLastPoll();
             max = Math.Min(max, limit.Next());
+            limit.Returned(0);
+            StartRead(options.AutoMark ? lastPolled : null);
             Activity.BeginRead();
+            due = Open.NextDue;
         }
 
         List<ConsumerRecord> records = [];
         try
         {
-            await Read(() => TakeForPoll(records, max), deadline, cancel).ConfigureAwait(false);
+            // A waiting read wakes up when an open record may be overdue.
+            var take = () => TakeForPoll(records, max);
+            while (!await Read(take, due.At < deadline.At ? due : deadline, cancel).ConfigureAwait(false)
+                && !deadline.Passed)
+            {
+                lock (loop.Gate)
+                {
+                    due = Open.NextDue;
+                }
+            }
+
             return records;
         }
         finally
@@ -87,7 +96,7 @@ internal sealed class Handout(
     }
 
     /// <summary>Reserves the consumer for a handler loop, whose start counts as a read.</summary>
-    public void BeginHandling(Action<HandlerCall> whenDetached)
+    public void BeginHandling(Action<HandlerCall> whenDetached, bool keepTurns)
     {
         lock (loop.Gate)
         {
@@ -96,14 +105,16 @@ internal sealed class Handout(
                 throw new InvalidOperationException("Another loop is already reading this consumer.");
             }
 
-            FinishLastPoll();
+            StartRead([.. offsets.Active()]);
             limit.Returned(0);
-            (handling, onDetached) = (true, whenDetached);
+            (handling, onDetached, keepsTurns) = (true, whenDetached, keepTurns);
         }
     }
 
-    public void EndHandling()
+    /// <summary>Ends a handler loop, once its calls' sends have ended.</summary>
+    public async Task EndHandling()
     {
+        await fetcher.Changed.Until(() => sending == 0).ConfigureAwait(false);
         lock (loop.Gate)
         {
             handling = false;
@@ -135,43 +146,57 @@ internal sealed class Handout(
         }
     }
 
-    /// <summary>Finishes a call's records, or makes the unmarked ones come again.</summary>
-    public void EndCall(HandlerCall call, bool succeeded)
+    /// <summary>Frees a partition for its next call, because the handler has returned or thrown.</summary>
+    public void HandlerEnded(HandlerCall call)
     {
         var owned = call.Owned;
-        owned.Call = null;
+        (owned.Call, call.Records) = (null, null);
         Activity.Touch();
         Activity.Calls.Remove(call);
-        if (detached.GetValueOrDefault(owned.Partition) == call)
+        if (detached.Count > 0 && detached.GetValueOrDefault(owned.Partition) == call)
         {
             detached.Remove(owned.Partition);
             fetcher.Changed.Pulse();
             return;
         }
 
-        if (succeeded && !call.IsCanceled)
+        if (keepsTurns)
         {
-            if (autoMark)
-            {
-                owned.MarkGiven();
-            }
-        }
-        else if (!owned.Lost)
-        {
-            // An open transaction decides whether its records come again.
-            var finished = Math.Max(owned.Processed.Offset, owned.Staged?.Next.Offset ?? 0);
-            var first = Math.Max(call.FirstOffset, finished);
-            if (first < owned.Given.Offset)
-            {
-                Positions.MoveTo(owned.Partition, new(first));
-            }
-        }
-        else if (call.FirstOffset < owned.Given.Offset)
-        {
-            owned.Given = call.Before;
+            fetcher.AddHandlerTime(owned.Partition, Deadline.Now - call.StartedAt);
         }
 
         fetcher.Release(owned.Partition);
+    }
+
+    /// <summary>Keeps a call's records open while its sends are pending.</summary>
+    public void AwaitSends(HandlerCall call)
+    {
+        call.Owned.Sending.Add(call);
+        sending++;
+    }
+
+    /// <summary>
+    /// Finishes a successful call's records. Those of a failed call are given back when the
+    /// partition's last call ends.
+    /// </summary>
+    public void EndCall(HandlerCall call, bool succeeded)
+    {
+        var owned = call.Owned;
+        if (owned.Sending.Remove(call))
+        {
+            sending--;
+            fetcher.Changed.Pulse();
+        }
+
+        if (succeeded && call.Counts)
+        {
+            owned.Finish(call.FirstOffset, call.NextOffset);
+        }
+
+        if (owned is { Call: null, Sending.Count: 0 })
+        {
+            Open.GiveBack(owned);
+        }
     }
 
     /// <summary>
@@ -198,76 +223,80 @@ internal sealed class Handout(
 
     /// <summary>Returns whether a record is from an overdue call, which a newer one may repeat.</summary>
     public bool IsOverdue(ConsumerRecord record) =>
-        detached.TryGetValue(record.Partition, out var call)
-            && call.Records.Contains<object>(record, ReferenceEqualityComparer.Instance);
+        detached.Count > 0
+            && detached.TryGetValue(record.Partition, out var call)
+            && call.Records!.Contains<object>(record, ReferenceEqualityComparer.Instance);
 
-    /// <summary>
-    /// Cancels the running handlers, because a close has stopped waiting for them. No later commit
-    /// covers their records, unless the handler in a loop marks or commits its own.
-    /// </summary>
+    /// <summary>Cancels the calls, because a close has stopped waiting for them.</summary>
     public void GiveUp()
     {
-        foreach (var call in Activity.Calls)
+        foreach (var call in Activity.Calls.Concat(offsets.Owned.Values.SelectMany(owned => owned.Sending)))
         {
             call.Cancel();
-        }
-
-        if (HandlingInLoop)
-        {
-            Positions.Abandon(lastRecord);
         }
 
         Loop.Forget(gaveUp.CancelAsync());
     }
 
-    public void Mark(ConsumerRecord record)
+    /// <summary>
+    /// Finishes consecutive records. An abort has already given its records back, so they are
+    /// finished only if the application wants to skip them.
+    /// </summary>
+    public void Ack(ConsumerRecord first, int count, bool skipAborted = false)
     {
-        NoteCommit();
-        if (!IsOverdue(record))
+        if (offsets.Owned.TryGetValue(first.Partition, out var owned)
+            && (!owned.NeedsRewind || (skipAborted && owned is { Staged: null, MaybeCommitted: null }))
+            && !IsOverdue(first))
         {
-            Positions.Mark(record);
+            Finish(owned, first.Offset, first.Offset + count);
         }
     }
 
-    /// <summary>Marks all records that were handed out, except those of running calls.</summary>
-    public void MarkAll()
+    /// <summary>
+    /// Acks the last read for a commit, and throws if a record of an earlier read is open. A callback
+    /// acks nothing, because the application may still be processing that read.
+    /// </summary>
+    public void AckLastRead()
     {
-        NoteCommit();
-        if (InsideHandler.Value)
+        Activity.Touch();
+        if (!handling && offsets.Active().Find(HasEarlierRead) is { } behind)
         {
-            Positions.RestoreAbandoned();
+            throw Open.Fail(behind, "before a commit of later messages");
         }
 
-        foreach (var owned in offsets.Active())
+        foreach (var owned in InsideCallback.Value ? [] : lastPolled.Where(each => !each.NeedsRewind))
         {
-            owned.MarkGiven();
+            Finish(owned, owned.PolledFrom, long.MaxValue);
         }
+
+        bool HasEarlierRead(OwnedPartition owned) =>
+            owned.IsBusy && (!lastPolled.Contains(owned) || owned.Open.HasBelow(owned.PolledFrom));
     }
 
-    /// <summary>A loop was left: its record comes again, unless it is marked.</summary>
+    /// <summary>Ends a loop, and redelivers its record unless it was acked.</summary>
     public void Leave(ConsumerRecord? record)
     {
-        Positions.TakeBack(record);
+        if (record is not null)
+        {
+            Open.GiveBack(record);
+        }
+
         Enumerating = false;
         lastPolled.Clear();
-        Abandon();
-    }
-
-    /// <summary>Nobody waits for the records at hand any more, and no poll marks them.</summary>
-    public void Abandon()
-    {
-        AtHand.Clear();
         fetcher.Changed.Pulse();
     }
 
-    private void NoteCommit()
+    private void Finish(OwnedPartition owned, long from, long next)
     {
-        Activity.Touch();
-        offsets.KnownToCommit = true;
+        owned.Finish(from, next);
+        if (owned.Revoking || Status.Closed)
+        {
+            fetcher.Changed.Pulse();
+        }
     }
 
-    /// <summary>Starts a read, which finishes the last poll's records with AutoMark.</summary>
-    private void FinishLastPoll()
+    /// <summary>Starts a read, which fails if any of the given partitions has an open record.</summary>
+    private void StartRead(HashSet<OwnedPartition>? mustBeFinished)
     {
         if (handling)
         {
@@ -281,22 +310,29 @@ internal sealed class Handout(
             throw new InvalidOperationException("Another task is already polling this consumer.");
         }
 
-        foreach (var owned in autoMark ? AtHand : [])
+        OwnedPartition? unfinished = null;
+        if (mustBeFinished is not null && !Status.Closed)
         {
-            owned.MarkGiven();
+            foreach (var owned in mustBeFinished)
+            {
+                unfinished ??= owned.IsBusy ? owned : null;
+            }
         }
 
-        Abandon();
         lastPolled.Clear();
-        lastRecord = null;
-        Status.Unattended = false;
+        fetcher.Changed.Pulse();
+        if (unfinished is not null)
+        {
+            Activity.Touch();
+            throw Open.Fail(unfinished, "before the next read");
+        }
     }
 
-    private async ValueTask Read(Func<bool> take, Deadline deadline, CancellationToken cancel)
+    private async ValueTask<bool> Read(Func<bool> take, Deadline deadline, CancellationToken cancel)
     {
         try
         {
-            await fetcher.Changed.Until(take, deadline, cancel).ConfigureAwait(false);
+            return await fetcher.Changed.Until(take, deadline, cancel).ConfigureAwait(false);
         }
         catch (PartitionException gap) when (!gap.Stopped)
         {
@@ -309,22 +345,28 @@ internal sealed class Handout(
 
     private bool TakeForPoll(List<ConsumerRecord> records, int max)
     {
+        if (!Status.Closed)
+        {
+            Open.ThrowIfOverdue();
+        }
+
         if (!Take(() => fetcher.Take(records, max)))
         {
             return false;
         }
 
-        foreach (var record in records)
+        var due = Open.Stamp();
+        for (var index = 0; index < records.Count;)
         {
-            var owned = offsets.Owned[record.Partition];
-            ReadPositions.Give(owned, record);
-            if (AtHand.Add(owned))
+            var owned = offsets.Owned[records[index].Partition];
+            if (lastPolled.Add(owned))
             {
-                lastPolled.Add(owned);
+                owned.PolledFrom = records[index].Offset;
             }
+
+            index = owned.Deliver(records, index, due);
         }
 
-        (lastRecord, lastRecordTakenAt) = (records[^1], Deadline.Now);
         return true;
     }
 
@@ -333,16 +375,15 @@ internal sealed class Handout(
         // Checked under the gate, so that a failed call's records start no second call.
         stop.ThrowIfCancellationRequested();
         List<ConsumerRecord> records = [];
-        if (!Take(() => fetcher.TakeAndReserve(records, limitOf)))
+        if (!Take(() => fetcher.TakeAndReserve(records, limitOf, keepsTurns)))
         {
             return null;
         }
 
         var owned = offsets.Owned[records[0].Partition];
-        var call = owned.Call = new(owned, records, owned.Given);
+        owned.Deliver(records, 0, Deadline.Never);
+        var call = owned.Call = new(owned, records);
         Activity.Calls.Add(call);
-        ReadPositions.Give(owned, records[0]);
-        ReadPositions.Give(owned, records[^1]);
         return call;
     }
 

@@ -1,8 +1,8 @@
 namespace PulseMQ.Consuming;
 
 /// <summary>
-/// Limits the size of polls once a batch has outlasted the poll interval. Such a batch cannot be
-/// committed, so it would repeat forever at the same size.
+/// Limits polls to the records that the application processes in a quarter of the poll interval. A
+/// batch that outlasts the interval cannot be committed, so it would repeat forever at the same size.
 /// </summary>
 internal sealed class PollLimit(TimeSpan interval)
 {
@@ -18,14 +18,10 @@ internal sealed class PollLimit(TimeSpan interval)
     /// <summary>Adapts the limit to the time that a batch took, and returns it.</summary>
     public int After(int count, TimeSpan took)
     {
-        var intervals = took / interval;
-        if (count > 0 && intervals > 1)
+        if (count > 0)
         {
-            limit = Math.Max(1, (int)(count / intervals / 4));
-        }
-        else if (intervals < 0.25)
-        {
-            limit = Math.Max(limit, 2 * count);
+            var fits = count * (interval / 4 / took);
+            limit = (int)Math.Clamp(Math.Min(Math.Max(limit, 4.0 * count), fits), 1, int.MaxValue);
         }
 
         return limit;

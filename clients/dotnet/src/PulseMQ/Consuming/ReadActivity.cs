@@ -1,18 +1,14 @@
 namespace PulseMQ.Consuming;
 
-/// <summary>Tracks whether the application is reading, idle or absent.</summary>
+/// <summary>Tracks whether the application is reading or absent.</summary>
 internal sealed class ReadActivity
 {
-    private static readonly TimeSpan IdleAfter = TimeSpan.FromSeconds(1);
-
     private TimeSpan activeAt = Deadline.Now;
-    private TimeSpan? pollingSince;
-    private TimeSpan? idleAt;
 
     /// <summary>The handler calls that are running.</summary>
     public HashSet<HandlerCall> Calls { get; } = [];
 
-    public bool IsReading => pollingSince is not null;
+    public bool IsReading { get; private set; }
 
     /// <summary>Canceled when the handler loop starts no more calls.</summary>
     public CancellationToken LoopStopped { get; set; }
@@ -25,7 +21,7 @@ internal sealed class ReadActivity
     {
         if (Calls.Count == 0)
         {
-            return pollingSince is null ? Deadline.Now - activeAt : TimeSpan.Zero;
+            return IsReading ? TimeSpan.Zero : Deadline.Now - activeAt;
         }
 
         var hasSlot = !LoopStopped.IsCancellationRequested && Calls.Count(call => call.IsCanceled) < concurrency;
@@ -35,16 +31,11 @@ internal sealed class ReadActivity
     /// <summary>Restarts the poll interval.</summary>
     public void Touch() => activeAt = Deadline.Now;
 
-    public void BeginRead() => pollingSince = Deadline.Now;
+    public void BeginRead() => IsReading = true;
 
     public void EndRead()
     {
         Touch();
-        idleAt = activeAt - pollingSince >= IdleAfter ? activeAt : idleAt;
-        pollingSince = null;
+        IsReading = false;
     }
-
-    /// <summary>Returns whether a read has been pending for a second at or after a time.</summary>
-    public bool WasIdleSince(TimeSpan time) =>
-        idleAt >= time || Deadline.Now - pollingSince >= IdleAfter;
 }

@@ -99,9 +99,9 @@ internal sealed class StreamMember(
             handout.GiveUp();
         }
 
-        handout.Abandon();
         closeBy ??= deadline;
         changed.Pulse();
+        fetcher.Changed.Pulse();
         try
         {
             return await Deadline.After(deadline.Timeout + (3 * Deadline.Grace)).Wait(ended.Task);
@@ -130,14 +130,15 @@ internal sealed class StreamMember(
     {
         owned.Lost = true;
         owned.Call?.Cancel();
+        owned.Sending.ToList().ForEach(call => call.Cancel());
         fetcher.Remove(owned.Partition);
+        fetcher.Changed.Pulse();
     }
 
     /// <summary>Is in the group as long as the application polls.</summary>
     private async Task FollowApplication()
     {
-        var absent = handout.Status.Unattended
-            || handout.Activity.Absence(options.Concurrency) > options.PollInterval;
+        var absent = handout.Activity.Absence(options.Concurrency) > options.PollInterval;
         if (membership is null && !absent)
         {
             membership = new(cluster, join, starts, Assigned, handout.Status, groupOutages);
@@ -145,13 +146,12 @@ internal sealed class StreamMember(
         }
         else if (membership is not null && absent)
         {
-            var reason = handout.Status.Unattended ? "an error ended the handler loop"
-                : handout.HasCalls ? $"a handler did not return within PollInterval ({options.PollInterval})"
+            var reason = handout.Activity.Calls.Count > 0
+                ? $"a handler did not return within PollInterval ({options.PollInterval})"
                 : $"no poll for {options.PollInterval}";
             cluster.Loop.Warn($"{reason}; leaving group {join.Group}");
             await Commit(default);
             Assigned(null);
-            handout.Status.DropStaleErrors();
             await membership.Leave(false, Deadline.Never);
             membership = null;
         }
@@ -167,7 +167,7 @@ internal sealed class StreamMember(
     private void Forget(List<Partition> partitions)
     {
         var repeated = partitions.FindAll(each => offsets.Owned[each].HasUncommitted);
-        if (repeated is [var first, ..] && (options.AutoMark || offsets.KnownToCommit))
+        if (repeated is [var first, ..])
         {
             var others = repeated.Count > 1 ? $" and {repeated.Count - 1} more" : "";
             cluster.Loop.Warn(
@@ -215,53 +215,38 @@ internal sealed class StreamMember(
         }
 
         partitions.ForEach(fetcher.Remove);
-        var began = Deadline.Now;
-        while (!IsReady() && !deadline.Passed)
-        {
-            // Nothing signals a mark, or a read that has become idle.
-            await fetcher.Changed.Until(IsReady, deadline.AtMost(Tick));
-        }
-
-        if (!IsReady() && !partitions.Any(IsInProgress))
-        {
-            cluster.Loop.Warn(
-                $"a rebalance of group {join.Group} was delayed by messages that were not marked or "
-                + "committed; call MarkProcessed or CommitAsync sooner, or set OnRevoked to skip this wait");
-        }
-
-        partitions.ForEach(CancelCall);
+        partitions.ForEach(each => offsets.Owned[each].Revoking = true);
+        await fetcher.Changed.Until(() => !partitions.Exists(IsInProgress), deadline);
+        partitions.ForEach(CancelCalls);
         await Tell(options.OnRevoked, partitions);
         return await Commit(deadline, [.. partitions]);
-
-        bool IsReady() =>
-            !partitions.Any(IsInProgress)
-                && (!partitions.Any(AwaitsCommit) || handout.Activity.WasIdleSince(began));
     }
 
-    private void CancelCall(Partition partition)
+    private void CancelCalls(Partition partition)
     {
-        if (offsets.Owned[partition].Call is { IsCanceled: false } call)
+        var calls = LiveCalls(offsets.Owned[partition]).ToList();
+        if (calls.Count > 0)
         {
             cluster.Loop.Warn(
                 $"a handler of group {join.Group} did not return in time; the next consumer of "
-                + $"{partition} repeats its messages from offset {call.FirstOffset}");
-            call.Cancel();
+                + $"{partition} repeats its messages from offset {calls.Min(call => call.FirstOffset)}");
+            calls.ForEach(call => call.Cancel());
         }
     }
 
-    /// <summary>Whether a rebalance waits for the application to mark or commit a partition.</summary>
-    private bool AwaitsCommit(Partition partition) =>
-        options is { AutoMark: false, OnRevoked: null }
-            && offsets.KnownToCommit
-            && closeBy is null
-            && offsets.Owned[partition] is { Lost: false } owned
-            && owned.Processed.Offset < owned.Given.Offset;
+    private static IEnumerable<HandlerCall> LiveCalls(OwnedPartition owned) =>
+        owned.Sending.Append(owned.Call).OfType<HandlerCall>().Where(call => !call.IsCanceled);
 
-    /// <summary>A rebalance waits for an open transaction, but closing does not.</summary>
-    private bool IsInProgress(Partition partition) =>
-        handout.AtHand.Contains(offsets.Owned[partition])
-            || offsets.Owned[partition].Call is { IsCanceled: false }
-            || (closeBy is null && offsets.Owned[partition].Staged is not null);
+    /// <summary>
+    /// A rebalance waits for open records and transactions, but closing does not. In manual mode, a
+    /// revoke callback may be what finishes the records of earlier reads.
+    /// </summary>
+    private bool IsInProgress(Partition partition)
+    {
+        var owned = offsets.Owned[partition];
+        var open = options is { AutoMark: false, OnRevoked: not null } ? handout.InLastPoll(owned) : owned.IsBusy;
+        return LiveCalls(owned).Any() || (closeBy is null && (open || owned.Staged is not null));
+    }
 
     private bool IsAssigned(Ownership ownership) =>
         assignment?.Partitions.Contains(ownership) ?? false;
@@ -319,9 +304,6 @@ internal sealed class StreamMember(
                         $"{owned.Partition} is not being read until an earlier handler call returns "
                         + $"(group {join.Group})");
                 }
-
-                // A member stores any other start by itself, so that offset proves nothing.
-                offsets.KnownToCommit |= owned.Committed >= 0 && options.Start == Position.Earliest;
             }
         }
 
@@ -336,7 +318,11 @@ internal sealed class StreamMember(
             handout.Withheld = true;
             try
             {
-                await Task.Run(() => callback(consumer, partitions));
+                await Task.Run(() =>
+                {
+                    handout.InsideCallback.Value = true;
+                    return callback(consumer, partitions);
+                });
             }
             catch (Exception e) when (mustSucceed)
             {

@@ -18,8 +18,12 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// Waits for at least one message and returns up to <c>max</c>. The list is empty if the
     /// timeout expires. After a <see cref="PartitionException"/>, the other partitions are still
     /// being read. Any other <see cref="MqException"/> is permanent, unless it is <c>Temporary</c>.
-    /// After a batch has outlasted the poll interval, polls return fewer messages.
+    /// If processing takes over a quarter of the poll interval, later polls return fewer messages.
     /// </summary>
+    /// <remarks>
+    /// Ack the messages before the next poll. Otherwise it throws <see cref="ErrorKind.Unfinished"/>,
+    /// and they are redelivered. Without <c>AutoMark</c>, you have the poll interval to ack them.
+    /// </remarks>
     ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default);
 
@@ -27,12 +31,7 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// Calls the handler for each message, inside an activity that continues the sender's trace.
     /// If the handler throws, so does this call, and the message is redelivered.
     /// </summary>
-    /// <remarks>
-    /// With a <c>Concurrency</c> above 1, it works like <see cref="HandleBatchesAsync"/>. Otherwise,
-    /// it works like a loop: a commit includes the running handler's message, and any error from a
-    /// read ends this call. After a temporary error, the consumer leaves its group until you read
-    /// again.
-    /// </remarks>
+    /// <remarks>In all other ways, it works like <see cref="HandleBatchesAsync"/>.</remarks>
     Task HandleAsync(
         Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel = default);
 
@@ -50,6 +49,8 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// this call waits for the other handlers and throws, and the whole batch is redelivered.
     /// </summary>
     /// <remarks>
+    /// A call succeeds once the messages that it has sent are stored. A failed send whose error
+    /// nobody has received counts as the handler's exception.
     /// Temporary errors, skipped offsets and deleted topics are only logged. A commit never includes
     /// a running batch. The handler's token is canceled with <c>cancel</c>, when the partition moves
     /// to another consumer, or when a close runs out of time.
@@ -61,14 +62,26 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
         throw new NotSupportedException($"{GetType().Name} does not implement HandleBatchesAsync.");
 
     /// <summary>
-    /// Marks this message and all earlier ones in its partition as processed, so the next commit
-    /// includes them.
+    /// Finishes one message. The group commits each partition up to its first unacked message, so acks
+    /// can come in any order and from any thread. An ack does no I/O. It does nothing if the message
+    /// is already acked, or if its partition has since been revoked, rewound or repositioned.
+    /// </summary>
+    void Ack(ConsumerRecord record);
+
+    /// <summary>Acks each of the messages, which can come from several partitions.</summary>
+    void Ack(IEnumerable<ConsumerRecord> records);
+
+    /// <summary>
+    /// Acks one message, even if its transaction has aborted. Call it before the next poll to skip
+    /// such a message.
     /// </summary>
     void MarkProcessed(ConsumerRecord record);
 
     /// <summary>
-    /// Commits every message returned so far, even after a close. It throws <c>StaleEpoch</c> if
-    /// another consumer has taken over a partition of the last poll, or of a closed consumer.
+    /// Acks the last poll or loop iteration and commits, even after a close. It throws
+    /// <see cref="ErrorKind.Unfinished"/> if an earlier message is not acked, and <c>StaleEpoch</c> if
+    /// another consumer has taken over a partition of the last poll, or of a closed consumer. In a
+    /// handler or a rebalance callback, it acks nothing.
     /// </summary>
     /// <remarks>
     /// After a commit times out on an offline partition, later commits store the offsets of the
@@ -76,7 +89,7 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// </remarks>
     Task CommitAsync(CancellationToken cancel = default);
 
-    /// <summary>Commits only the messages marked as processed.</summary>
+    /// <summary>Commits the messages that are already acked.</summary>
     Task CommitMarkedAsync(CancellationToken cancel = default);
 
     /// <summary>

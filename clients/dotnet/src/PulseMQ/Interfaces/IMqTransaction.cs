@@ -27,10 +27,10 @@ public interface IMqTransaction
     void Ack(QueueMessage job);
 
     /// <summary>
-    /// Commits the offset after a message if the transaction commits. Pass the consumer that
-    /// returned the message. After an abort, its next poll returns to the committed offsets, so
-    /// discard the messages that you still have. Process each partition in order, with one
-    /// transaction at a time.
+    /// Acks a message if the transaction commits. Pass the consumer that returned the message. The
+    /// transaction aborts if an earlier message of the partition is not acked. After an abort, the next
+    /// poll returns to the first unfinished message, so discard the messages that you still have.
+    /// Process each partition in order, with one transaction at a time.
     /// </summary>
     void Ack(IGroupConsumer consumer, ConsumerRecord record);
 }

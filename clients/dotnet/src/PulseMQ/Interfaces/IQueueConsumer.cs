@@ -25,6 +25,7 @@ public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposab
     /// an outcome. A job whose handler is canceled through the token is released without counting
     /// an attempt. To let running jobs finish instead, close the consumer. A handler's token is
     /// also canceled when its job's lease is lost, or when a close stops waiting for it.
+    /// The ack waits for the handler's sends, and the job is nacked if one fails unobserved.
     /// If a temporary error ends this call, the worker leaves its group until you read again.
     /// </summary>
     Task HandleAsync(

@@ -5,6 +5,9 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 {
     private const int PolledMax = 4096;
 
+    // This many jobs can wait for their handlers' sends without using up the automatic prefetch.
+    private const int SendingMax = 1024;
+
     // The broker rejects a shorter lease.
     private static readonly long LeaseTicksMin = TimeSpan.FromMilliseconds(100).Ticks;
 
@@ -18,6 +21,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     // Jobs that have outlasted the handle timeout, until their handler or loop moves on.
     private readonly HashSet<QueueMessage> hung = [];
     private long polled;
+    private int sending;
 
     /// <summary>Pulsed when the demand may have risen, or something is settled.</summary>
     public Signal Changed { get; } = new(loop);
@@ -45,7 +49,9 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     public long Demand =>
         hung.Count >= options.Concurrency && polled == 0 ? -waiting.Count
             : options.Prefetch is { } fixedCount ? fixedCount - working.Count - waiting.Count
-            : Math.Max(options.Concurrency + Pace.Prefetch - working.Count - hung.Count, polled) - waiting.Count;
+            : Math.Max(options.Concurrency + Pace.Prefetch - Running - hung.Count, polled) - waiting.Count;
+
+    private int Running => Math.Max(0, working.Count - Math.Min(sending, SendingMax));
 
     /// <summary>Reserves a job for a transaction. Its lease is still renewed.</summary>
     public static void Reserve(QueueMessage message, Transaction transaction)
@@ -122,7 +128,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     }
 
     public Task Settle(
-        QueueMessage message, Settlement outcome, TimeSpan delay = default, string reason = "")
+        QueueMessage message, Settlement outcome, TimeSpan delay = default, string reason = "", bool local = false)
     {
         lock (loop.Gate)
         {
@@ -144,7 +150,50 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
             }
 
             Finish(message, outcome);
-            return message.Settled ??= Send(message, outcome, delay, reason);
+            return message.Settled ??= Send(message, outcome, delay, reason, local);
+        }
+    }
+
+    public void AckLocally(QueueMessage message)
+    {
+        lock (loop.Gate)
+        {
+            if (message is { Outcome: null, Transaction: null })
+            {
+                Settle(message, Settlement.Ack, local: true);
+            }
+        }
+    }
+
+    /// <summary>Counts the jobs that only wait for their handlers' sends.</summary>
+    public void AddSending(int count)
+    {
+        lock (loop.Gate)
+        {
+            sending += count;
+            Changed.Pulse();
+        }
+    }
+
+    public ValueTask<bool> SendsEnded() => Changed.Until(() => sending == 0);
+
+    /// <summary>Starts a loop's next iteration. If its last job is unsettled, it nacks it and throws.</summary>
+    public void MoveOn(QueueMessage job)
+    {
+        lock (loop.Gate)
+        {
+            if (job is { Outcome: null, Transaction: null, AbortReason: null, IsLost: false })
+            {
+                var error = MqException.Unfinished(
+                    job.Record.Partition,
+                    job.Record.Offset,
+                    "before the next read",
+                    "Add job.Ack() after your work, or use worker.HandleAsync");
+                Pass(job, Settlement.Nack, error.Message);
+                throw error;
+            }
+
+            Pass(job, Settlement.Nack, job.AbortReason ?? "");
         }
     }
 
@@ -170,7 +219,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
             }
             else
             {
-                Settle(message, outcome, reason: reason);
+                Settle(message, outcome, reason: reason, local: outcome == Settlement.Ack);
             }
         }
     }
@@ -302,16 +351,11 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         new(Code.LeaseLost, $"the lease of {job.Record} has ended");
 
     /// <summary>A canceled handler may return early, so a lost job must never be acked.</summary>
-    private static Task Send(QueueMessage job, Settlement outcome, TimeSpan delay, string reason) =>
+    private static Task Send(
+        QueueMessage job, Settlement outcome, TimeSpan delay, string reason, bool deferrable = false) =>
         job.IsLost
             ? Loop.Failed(LeaseEnded(job))
-            : job.Settler.Add(
-                job.Record.Offset,
-                job.Attempt,
-                outcome,
-                delay,
-                reason,
-                deferrable: job.Passed && outcome == Settlement.Ack);
+            : job.Settler.Add(job.Record.Offset, job.Attempt, outcome, delay, reason, deferrable);
 
     /// <summary>
     /// Renews a lease. An overdue job gets only the rest of its last one, or else repeated reconnects
@@ -352,7 +396,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     private void DeclineSurplus(TimeSpan now)
     {
         while (waiting.Last?.Value is { } newest
-            && waiting.Count + working.Count > options.Concurrency)
+            && waiting.Count + Running > options.Concurrency)
         {
             waiting.RemoveLast();
             Pace.Declined(newest.Settler.Node, now);

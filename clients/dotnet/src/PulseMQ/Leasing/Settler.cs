@@ -2,7 +2,7 @@ namespace PulseMQ.Leasing;
 
 /// <summary>Sends the outcomes of one partition and member id, one SETTLE at a time.</summary>
 /// <remarks>
-/// A request with only automatic acks is deferrable. The broker may hold it, so any other outcome
+/// A request with only local acks is deferrable. The broker may hold it, so any other outcome
 /// is sent in a second request instead of waiting for it.
 /// </remarks>
 internal sealed class Settler(
@@ -183,7 +183,7 @@ internal sealed class Settler(
                 var error = ErrorOf(outcome.Range, settled.Error, maybeStored);
                 Complete(outcome.Result, settled, error);
 
-                // Nobody awaits an automatic ack, so its failure must be logged.
+                // Nobody awaits a local ack, so its failure must be logged.
                 if (!warned
                     && error is not null
                     && outcome.Range.Outcome

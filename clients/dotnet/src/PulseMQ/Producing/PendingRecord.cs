@@ -42,6 +42,8 @@ internal class PendingRecord(ProducerRecord record, int bodySize, Activity? acti
     /// <summary>Whether the application has received the error of this send.</summary>
     public virtual bool ErrorReceived => ObservedTasks.Contains(Task);
 
+    public virtual void MarkErrorReceived() => _ = Task.Exception;
+
     public Deadline After(TimeSpan time) => new(SentAt + time);
 
     /// <summary>Copies the body, into the pool if possible. Later calls do nothing.</summary>
@@ -110,9 +112,13 @@ internal class PendingRecord(ProducerRecord record, int bodySize, Activity? acti
 internal sealed class CancelableRecord(ProducerRecord record, int bodySize, Activity? activity)
     : PendingRecord(record, bodySize, activity)
 {
+    private volatile bool reported;
+
     public Task Returned { get; set; } = System.Threading.Tasks.Task.CompletedTask;
 
-    public override bool ErrorReceived => ObservedTasks.Contains(Returned);
+    public override bool ErrorReceived => reported || ObservedTasks.Contains(Returned);
+
+    public override void MarkErrorReceived() => reported = true;
 }
 
 /// <summary>Records that are sent together, and what has become of the attempts.</summary>

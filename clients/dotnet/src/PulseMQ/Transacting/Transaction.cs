@@ -264,6 +264,11 @@ internal sealed class Transaction(Cluster cluster, uint timeoutMs, CancellationT
 
     private async Task Commit()
     {
+        foreach (var staged in writes.Offsets)
+        {
+            await staged.Acks.Seal(staged, cancel);
+        }
+
         try
         {
             await WriteAndCommit();

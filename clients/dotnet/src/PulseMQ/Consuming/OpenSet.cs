@@ -1,0 +1,103 @@
+using System.Runtime.InteropServices;
+
+namespace PulseMQ.Consuming;
+
+/// <summary>
+/// Consecutive records from Start up to Next, with one leader epoch. In manual mode, they must be
+/// acked before Due.
+/// </summary>
+internal readonly record struct OpenRange(Place Start, long Next, int Epoch, Deadline Due)
+{
+    /// <summary>Returns the part that starts at an offset inside the range.</summary>
+    public OpenRange From(long offset) =>
+        offset > Start.Offset ? this with { Start = new(offset, Epoch) } : this;
+}
+
+/// <summary>
+/// A partition's records that were delivered and are not finished. The ranges are sorted, not empty,
+/// and don't overlap. Adding and removing records in order allocates nothing.
+/// </summary>
+internal sealed class OpenSet
+{
+    private readonly List<OpenRange> ranges = [];
+
+    public IReadOnlyList<OpenRange> Ranges => ranges;
+
+    public bool IsEmpty => ranges.Count == 0;
+
+    /// <summary>The range with the lowest offsets. The set must not be empty.</summary>
+    public OpenRange First => ranges[0];
+
+    public bool HasBelow(long offset) => !IsEmpty && First.Start.Offset < offset;
+
+    public bool HasFrom(long offset) => !IsEmpty && ranges[^1].Next > offset;
+
+    /// <summary>Returns a range with only the record at an offset, or null if it is not open.</summary>
+    public OpenRange? Find(long offset)
+    {
+        var i = Search(offset);
+        return i < ranges.Count && ranges[i].Start.Offset <= offset
+            ? ranges[i].From(offset) with { Next = offset + 1 }
+            : null;
+    }
+
+    /// <summary>Adds records that the set doesn't have.</summary>
+    public void Add(OpenRange range)
+    {
+        var i = HasFrom(range.Start.Offset) ? Search(range.Start.Offset) : ranges.Count;
+        if (i > 0
+            && ranges[i - 1] is var before
+            && (before.Next, before.Epoch, before.Due) == (range.Start.Offset, range.Epoch, range.Due))
+        {
+            ranges[i - 1] = before with { Next = range.Next };
+        }
+        else
+        {
+            ranges.Insert(i, range);
+        }
+    }
+
+    /// <summary>Removes the records from one offset up to another, and returns whether there were any.</summary>
+    public bool Remove(long from, long next = long.MaxValue)
+    {
+        var first = Search(from);
+        var end = first;
+        while (end < ranges.Count && ranges[end].Start.Offset < next)
+        {
+            end++;
+        }
+
+        if (first == end || from >= next)
+        {
+            return false;
+        }
+
+        var (head, tail) = (ranges[first], ranges[end - 1]);
+        if (next < tail.Next)
+        {
+            ranges[--end] = tail.From(next);
+        }
+
+        ranges.RemoveRange(first, end - first);
+        if (head.Start.Offset < from)
+        {
+            ranges.Insert(first, head with { Next = from });
+        }
+
+        return true;
+    }
+
+    /// <summary>Returns the index of the first range that ends after an offset.</summary>
+    private int Search(long offset)
+    {
+        var all = CollectionsMarshal.AsSpan(ranges);
+        var (low, high) = (0, all.Length);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            (low, high) = offset < all[middle].Next ? (low, middle) : (middle + 1, high);
+        }
+
+        return low;
+    }
+}

@@ -1,0 +1,191 @@
+namespace PulseMQ.Consuming;
+
+/// <summary>The progress of a partition that the member has taken over.</summary>
+internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
+{
+    // The last range without records that the reader has passed.
+    private (long From, Place To) gap;
+
+    public Ownership Ownership => ownership;
+    public Partition Partition => ownership.Partition;
+
+    /// <summary>The read position, after the last record that the application was given.</summary>
+    public Place Given { get; private set => field = Tracked(value); } = Place.Unknown;
+
+    /// <summary>All records before this position are finished.</summary>
+    public Place Processed { get; set => field = Tracked(PastGap(value)); } = Place.Unknown;
+
+    public long Committed { get; set; } = -1;
+
+    /// <summary>The unfinished records, except those that an open transaction has acked.</summary>
+    public OpenSet Open { get; } = new();
+
+    /// <summary>The partition's first offset in the last poll that had any of its records.</summary>
+    public long PolledFrom { get; set; }
+
+    /// <summary>Counts the seeks and rewinds. A call that started before one finishes nothing.</summary>
+    public int Moves { get; private set; }
+
+    /// <summary>The offset at which the application's commit timed out, or -1.</summary>
+    public long TimedOut { get; set; } = -1;
+
+    public bool Offline => TimedOut > Committed && NeedsCommit;
+
+    public bool NeedsCommit => !Lost && Committable.Offset > Committed;
+
+    /// <summary>Whether no commit covers some record that the application was given.</summary>
+    public bool HasUncommitted => Given.Offset > Committed;
+
+    /// <summary>The handler call that is running, if there is one.</summary>
+    public HandlerCall? Call { get; set; }
+
+    /// <summary>The calls whose handlers have returned, and whose sends have not ended.</summary>
+    public HashSet<HandlerCall> Sending { get; } = [];
+
+    /// <summary>Whether another member may own the partition.</summary>
+    public bool Lost { get; set; }
+
+    /// <summary>Whether a rebalance is waiting to hand the partition over.</summary>
+    public bool Revoking { get; set; }
+
+    /// <summary>The offset of the open transaction, if there is one.</summary>
+    public StagedOffset? Staged { get; set => field = Tracked(value); }
+
+    /// <summary>Whether a transaction did not commit, so the next read redelivers the open records.</summary>
+    public bool NeedsRewind { get; set => field = Tracked(value); }
+
+    /// <summary>The offset that such a transaction may have committed after all.</summary>
+    public long? MaybeCommitted { get; set; }
+
+    /// <summary>Whether the application is expected to finish some records.</summary>
+    public bool IsBusy => !Open.IsEmpty && !NeedsRewind && !Lost;
+
+    /// <summary>The position of the first open record, or else the read position.</summary>
+    public Place FirstOpen => Open.IsEmpty ? Given : Open.First.Start;
+
+    /// <summary>The position that can be committed outside a transaction.</summary>
+    public Place Committable => Staged is null && MaybeCommitted is null ? Processed : Place.Unknown;
+
+    /// <summary>Whether the partition is in the list of active partitions.</summary>
+    public bool Listed { get; set; }
+
+    /// <summary>Whether there is nothing to ack, commit or rewind.</summary>
+    public bool IsIdle =>
+        Open.IsEmpty && Processed.Offset <= Committed && this is { Staged: null, NeedsRewind: false };
+
+    /// <summary>Opens the partition's records that start at an index, and returns the index after them.</summary>
+    public int Deliver(List<ConsumerRecord> records, int index, Deadline due)
+    {
+        if (records[index].Offset < Given.Offset)
+        {
+            // The log was truncated, or the reader was reset to an earlier offset.
+            MoveBack(new(records[index].Offset));
+        }
+
+        while (index < records.Count && records[index].Partition == Partition)
+        {
+            var (first, count) = (records[index], RunLength(records, index));
+            var start = Given.Offset == first.Offset ? Given : new(first.Offset);
+            Open.Add(new(start, first.Offset + count, first.LeaderEpoch, due));
+            Given = new(first.Offset + count, first.LeaderEpoch);
+            index += count;
+        }
+
+        return index;
+    }
+
+    /// <summary>Counts the records at an index that have one partition and epoch, and no gap.</summary>
+    public static int RunLength(IReadOnlyList<ConsumerRecord> records, int index)
+    {
+        var (first, count) = (records[index], 1);
+        while (index + count < records.Count
+            && records[index + count] is var next
+            && (next.Offset, next.LeaderEpoch, next.Partition)
+                == (first.Offset + count, first.LeaderEpoch, first.Partition))
+        {
+            count++;
+        }
+
+        return count;
+    }
+
+    /// <summary>Finishes the open records from one offset up to another.</summary>
+    public void Finish(long from, long next)
+    {
+        if (Open.Remove(from, next))
+        {
+            Advance();
+        }
+    }
+
+    /// <summary>Moves Processed to the first record that is open or in an open transaction.</summary>
+    public void Advance()
+    {
+        var first = FirstOpen;
+        if (Staged?.Held is { } held && held.HasBelow(first.Offset))
+        {
+            first = held.First.Start;
+        }
+
+        if (first.Offset > Processed.Offset)
+        {
+            Processed = first;
+        }
+    }
+
+    /// <summary>Closes the records from a position on without finishing them.</summary>
+    public void MoveBack(Place to)
+    {
+        if (Staged is { } staged)
+        {
+            if (to.Offset < staged.Next.Offset)
+            {
+                staged.NoteSkipped();
+            }
+
+            staged.Held.Remove(to.Offset);
+        }
+
+        Open.Remove(to.Offset);
+        Given = to.Offset < Given.Offset ? to : Given;
+        Processed = to.Offset < Processed.Offset ? to : Processed;
+        Moves++;
+    }
+
+    /// <summary>Counts a gap as processed as soon as the records before it are.</summary>
+    public void AddGap(long from, Place to)
+    {
+        gap = (from == gap.To.Offset ? gap.From : from, to);
+        Processed = PastGap(Processed);
+    }
+
+    /// <summary>Follows the reader over a reported gap, or back after a truncation.</summary>
+    public void ContinueAt(Place next)
+    {
+        gap = default;
+        if (next.Offset < Processed.Offset)
+        {
+            Committed = Math.Min(Committed, next.Offset);
+        }
+
+        if (next.Offset < Math.Max(Given.Offset, Processed.Offset))
+        {
+            MoveBack(next);
+        }
+
+        Given = next;
+        Advance();
+    }
+
+    /// <summary>Records a successful commit.</summary>
+    public void Confirm(Place place) => (TimedOut, Committed) = (-1, Math.Max(Committed, place.Offset));
+
+    private Place PastGap(Place place) =>
+        place.Offset >= gap.From && place.Offset < gap.To.Offset ? gap.To : place;
+
+    private T Tracked<T>(T value)
+    {
+        offsets.Activate(this);
+        return value;
+    }
+}
