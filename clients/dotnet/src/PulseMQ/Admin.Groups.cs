@@ -108,6 +108,7 @@ public sealed partial class Admin
         CancellationToken cancel = default)
     {
         var offset = await GetOffsetAsync(partition, to, cancel).ConfigureAwait(false);
+        await CheckSeekable(group, partition, cancel).ConfigureAwait(false);
         var fence = new FenceGroupRequest { Group = group, Force = force };
         var fenced = await AtCoordinator<FenceGroupResponse>(group, fence.Write, cancel)
             .ConfigureAwait(false);
@@ -176,6 +177,40 @@ public sealed partial class Admin
     public Task DeleteGroupAsync(string group, CancellationToken cancel = default) =>
         AtCoordinator<DeleteGroupResponse>(
             group, new DeleteGroupRequest { Group = group }.Write, cancel);
+
+    /// <summary>
+    /// Throws if a queue group doesn't consume a topic. An offset alone would not attach the group, so
+    /// retention could delete its jobs.
+    /// </summary>
+    private async Task CheckSeekable(string group, Partition partition, CancellationToken cancel)
+    {
+        try
+        {
+            if ((await DescribeGroupAsync(group, cancel).ConfigureAwait(false)).Kind != GroupKind.Queue)
+            {
+                return;
+            }
+        }
+        catch (MqException e) when (e.Code == Code.UnknownGroup)
+        {
+            return;
+        }
+
+        // The partition's own leader usually knows, so the seek works while other partitions are offline.
+        var request = new DescribeQueueRequest { Group = group, All = true, Items = [] };
+        var known = await AtLeader(partition, async () =>
+        {
+            var (topicId, leader) = await cluster.Leader(partition, Lane.Group);
+            return (await leader.Call<DescribeQueueResponse>(request.Write)).Items.Any(each => each.TopicId == topicId);
+        }, cancel).ConfigureAwait(false);
+        if (!known && !(await DescribeQueue(group, complete: false, cancel).ConfigureAwait(false))
+            .Any(each => each.Partition.Topic == partition.Topic))
+        {
+            throw new MqException(
+                Code.InvalidRequest,
+                $"queue group '{group}' does not consume topic '{partition.Topic}'; add it first with CreateQueueAsync");
+        }
+    }
 
     private Task<T> AtCoordinator<T>(string group, Action<Writer> request, CancellationToken cancel)
         where T : IMessage<T>
@@ -246,7 +281,7 @@ public sealed partial class Admin
 
     /// <summary>
     /// Throws a retriable error unless a node has reported exactly the partitions that it leads.
-    /// Otherwise a leader change could drop or repeat a partition. Before 0.4, each page is null.
+    /// Otherwise a leader change could drop or repeat a partition. A very long list is null.
     /// </summary>
     private static void CheckCoverage(List<MetadataTopic> topics, uint node, List<Coverage?> pages)
     {

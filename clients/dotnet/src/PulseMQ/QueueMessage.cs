@@ -130,8 +130,7 @@ public sealed class QueueMessage
     public Task ReleaseAsync() => Settle(Settlement.Release);
 
     /// <summary>
-    /// Returns the job to the queue after a delay of up to 7 days, without counting this attempt. A
-    /// 0.2 broker fails the task with <c>InvalidRequest</c>.
+    /// Returns the job to the queue after a delay of up to 7 days, without counting this attempt.
     /// </summary>
     public Task SnoozeAsync(TimeSpan delay)
     {

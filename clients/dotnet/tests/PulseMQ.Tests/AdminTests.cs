@@ -8,6 +8,14 @@ internal static class AdminTests
 {
     private static readonly Failure ShuttingDown = Ok with { Code = Code.ShuttingDown };
 
+    public static Task AQueueGroupCanBeSoughtOnlyInItsOwnTopics() => ClientTests.With(1, 1, async client =>
+    {
+        await client.Admin.CreateQueueAsync(new("jobs", 1), "q");
+        await client.Admin.SeekGroupAsync("q", new("jobs", 0), Position.Latest);
+        var error = await Assert.Fails<MqException>(client.Admin.SeekGroupAsync("q", new("t", 0), Position.Latest));
+        Assert.Equal(Code.InvalidRequest, error.Code);
+    });
+
     public static async Task ChangesAndReadsLeaveANodeThatIsShuttingDown()
     {
         await Check<CreateTopicRequest, CreateTopicResponse>(admin => admin.CreateTopicAsync(new("t")));

@@ -24,10 +24,10 @@ internal static class ClientTests
         await using var client = new MqClient(first.Address);
         await client.Admin.CreateTopicAsync(new("t", 3, 3));
         var producer = client.CreateProducer(Patient);
-        await using var stream = client.CreateGroupConsumer("stream", ["t"])
+        await using var stream = Acking(client.CreateGroupConsumer("stream", ["t"]))
             .DistinctBy(record => $"{record}")
             .GetAsyncEnumerator();
-        await using var queue = client.CreateQueueConsumer("queue", ["t"])
+        await using var queue = Acking(client.CreateQueueConsumer("queue", ["t"]))
             .DistinctBy(message => $"{message.Record}")
             .GetAsyncEnumerator();
         foreach (var (round, broker) in brokers.Index())
@@ -118,7 +118,7 @@ internal static class ClientTests
             OnAssigned = (member, partitions) => member.SeekAsync(partitions[0], Position.At(2)),
         };
         var group = client.CreateGroupConsumer("g", ["t"], options);
-        Assert.Equal([2, 3], await group.Take(2).Select(record => record.Offset).ToArrayAsync());
+        Assert.Equal([2, 3], await Acking(group).Take(2).Select(record => record.Offset).ToArrayAsync());
         Assert.Equal(3, (await group.FirstAsync()).Offset);
         await group.DisposeAsync();
         Assert.Equal(3, (await client.Admin.GetGroupOffsetsAsync("g"))[0].Committed);
@@ -128,7 +128,7 @@ internal static class ClientTests
         queue.Pause();
         Assert.Equal(0, (await queue.PollAsync(1, TimeSpan.FromMilliseconds(100))).Count);
         queue.Resume();
-        Assert.Equal(2, (await queue.FirstAsync(message => message.Record.Offset == 0)).Attempt);
+        Assert.Equal(2, (await Acking(queue).FirstAsync(message => message.Record.Offset == 0)).Attempt);
     });
 
     public static Task AFailedAssignmentCallbackEndsTheConsumer() => With(1, 1, async client =>
@@ -246,5 +246,25 @@ internal static class ClientTests
 
         await producer.DisposeAsync();
         await test(client);
+    }
+
+    /// <summary>A loop whose body ends with an ack.</summary>
+    internal static async IAsyncEnumerable<ConsumerRecord> Acking(GroupConsumer consumer)
+    {
+        await foreach (var record in consumer)
+        {
+            yield return record;
+            consumer.Ack(record);
+        }
+    }
+
+    /// <summary>A loop whose body ends with an ack.</summary>
+    internal static async IAsyncEnumerable<QueueMessage> Acking(QueueConsumer worker)
+    {
+        await foreach (var job in worker)
+        {
+            yield return job;
+            job.Ack();
+        }
     }
 }

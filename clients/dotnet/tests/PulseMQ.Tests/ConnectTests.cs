@@ -18,6 +18,24 @@ internal static class ConnectTests
         }
     }
 
+    public static async Task ABrokerBeforeRelease09IsRefused()
+    {
+        using var cluster = new FakeCluster();
+        cluster.On<HelloRequest>(r => r.Respond(FakeCluster.Hello(r.Node) with { BrokerVersion = "0.8.0" }));
+        await using var client = new MqClient(cluster.Address(1), new() { OnWarning = (_, _) => { } });
+        Task[] calls =
+        [
+            MqClient.ConnectAsync(cluster.Address(1)),
+            client.CreateProducer().SendAsync("t", "one"),
+            client.CreateGroupConsumer("g", ["t"]).FirstAsync().AsTask(),
+            client.CreateQueueConsumer("q", ["t"]).FirstAsync().AsTask(),
+        ];
+        foreach (var error in await Task.WhenAll(calls.Select(Assert.Fails<MqException>)))
+        {
+            Assert.True(error.Message.Contains("upgrade it to 0.9 or later"), $"got {error}");
+        }
+    }
+
     public static void DialErrorsStartWithTheCause()
     {
         const string Down = "node 3 is down (connection refused at mq3:9090)";

@@ -25,7 +25,6 @@ internal static class GroupCommitTests
     {
         var group = test.Join(Manual);
         await group.PollAsync(1, Assert.Patience);
-        await group.PollAsync(1, TimeSpan.Zero);
         await group.CloseAsync(Assert.Patience);
         await test.Join().PollAsync(1, Assert.Patience);
         await AssertStale(group.CommitAsync());
@@ -42,7 +41,7 @@ internal static class GroupCommitTests
         Assert.Equal(0, await test.Committed());
 
         var committing = test.Join(new() { OnRevoked = (group, _) => group.CommitAsync() });
-        await committing.PollAsync(1, Assert.Patience);
+        committing.Ack(await committing.PollAsync(1, Assert.Patience));
         await committing.CloseAsync(Assert.Patience);
         await committing.CommitAsync();
         Assert.Equal(1, await test.Committed());
@@ -56,93 +55,62 @@ internal static class GroupCommitTests
         Assert.Equal(ErrorKind.Closed, (await Assert.Fails<MqException>(group.CommitAsync())).Kind);
     });
 
-    public static Task ARebalanceWaitsForAManualCommit() => With(2, 1, async test =>
+    public static Task ACommitInARevokeCallbackDoesNotAckTheLastPoll() => With(1, 1, async test =>
     {
-        var group = await ReadBothPartitions(test);
+        var group = test.Join(new() { OnRevoked = (closing, _) => closing.CommitAsync() });
+        await group.PollAsync(1, Assert.Patience);
+        await group.CloseAsync(Assert.Patience);
+        Assert.Equal(0, await test.Committed());
+    });
+
+    public static Task ARebalanceWaitsForAcksInManualMode() => With(2, 1, async test =>
+    {
+        var group = test.Join(Manual with { RebalanceTimeout = TimeSpan.FromMinutes(5) });
+        var records = await ReadBothPartitions(group);
         var second = test.Join();
 
-        // The partition would move within these polls if the rebalance didn't wait.
-        // A poll that waited could span a pause of the process, and count as idle.
-        for (var i = 0; i < 15; i++)
-        {
-            await group.PollAsync(1, TimeSpan.Zero);
-            await Task.Delay(100);
-        }
-
+        // The partition would move during this poll if the rebalance didn't wait.
+        Assert.Equal([], await group.PollAsync(1, TimeSpan.FromSeconds(1.5)));
+        group.Ack(records);
         await group.CommitAsync();
         Assert.Equal(2, await test.Committed());
         await Assert.Eventually(() => second.Assignment.Count == 1, "expected a partition to move");
     });
 
-    public static Task AnIdlePollEndsTheWaitWithAWarning() => With(2, 1, async test =>
+    public static Task ARevokeCallbackCanAckCollectedMessages() => With(2, 1, async test =>
     {
-        var group = await ReadBothPartitions(test);
-        Loop.Forget(group.PollAsync(1, Assert.Patience).AsTask());
-        Assert.Equal(1, (await test.Join().PollAsync(1, TimeSpan.FromSeconds(30))).Count);
+        List<ConsumerRecord> collected = [];
+        var group = test.Join(Manual with
+        {
+            RebalanceTimeout = TimeSpan.FromMinutes(5),
+            OnRevoked = (consumer, _) => Task.Run(() => consumer.Ack(collected)),
+        });
+        collected.AddRange(await ReadBothPartitions(group));
+        await group.PollAsync(1, TimeSpan.Zero);
+        var second = test.Join();
+        await Assert.Eventually(() => second.Assignment.Count == 1, "expected a partition to move");
+        Assert.Equal([], await second.PollAsync(1, TimeSpan.FromSeconds(0.5)));
+    });
+
+    public static Task ARebalanceThatWaitsInVainWarnsAndRedelivers() => With(2, 1, async test =>
+    {
+        await ReadBothPartitions(test.Join(Manual with { RebalanceTimeout = TimeSpan.FromSeconds(4) }));
+        Assert.Equal(0, (await test.Join().FirstAsync()).Offset);
         await test.Warned("has moved before its messages were committed");
     });
 
-    public static Task AGroupThatNeverCommitsDelaysNoRebalance() => With(2, 1, async test =>
+    public static Task AHandlerThatOutlastedTheCloseCanCommitItsMessage() => With(1, 1, async test =>
     {
-        var group = test.Join(Manual with { RebalanceTimeout = TimeSpan.FromMinutes(5) });
-        await group.Take(2).ToListAsync();
-        Assert.Equal(1, (await test.Join().PollAsync(1, TimeSpan.FromSeconds(30))).Count);
-    });
-
-    public static Task ARebalanceThatWaitsInVainWarns() => With(2, 1, async test =>
-    {
-        var group = test.Join(Manual with { RebalanceTimeout = TimeSpan.FromSeconds(4) });
-        await group.CommitAsync();
-        await group.PollAsync(1, Assert.Patience);
-        await group.PollAsync(1, Assert.Patience);
-        await group.PollAsync(1, TimeSpan.Zero);
-        test.Join();
-        await test.Warned("was delayed by messages that were not marked or committed");
-    });
-
-    public static async Task AStoredStartDelaysNoRebalance()
-    {
-        foreach (var start in new[] { Position.Latest, Position.At(0) })
+        var (group, committed) = (test.Join(Manual), Gate());
+        await group.HandleAsync(async (record, _) =>
         {
-            await With(2, 0, async test =>
-            {
-                var options = Manual with { Start = start, RebalanceTimeout = TimeSpan.FromMinutes(5) };
-                var first = test.Join(options);
-                await Assert.Eventually(() => first.Assignment.Count == 2, "expected both partitions");
-                await first.CloseAsync(Assert.Patience);
-                await using var producer = test.Client.CreateProducer();
-                await producer.SendAsync(new("t", []) { Partition = 0 });
-                await producer.SendAsync(new("t", []) { Partition = 1 });
-
-                var group = test.Join(options);
-                await group.PollAsync(1, Assert.Patience);
-                await group.PollAsync(1, Assert.Patience);
-                await group.PollAsync(1, TimeSpan.Zero);
-                Assert.Equal(1, (await test.Join(options).PollAsync(1, TimeSpan.FromSeconds(20))).Count);
-            });
-        }
-    }
-
-    public static Task AHandlerThatOutlastedTheCloseCanCommitItsMessage() => With(1, 2, async test =>
-    {
-        for (var offset = 0; offset < 2; offset++)
-        {
-            var group = test.Join(Manual);
-            await group.HandleAsync(async (record, _) =>
-            {
-                await group.CloseAsync(TimeSpan.Zero);
-                if (record.Offset == 0)
-                {
-                    await group.CommitAsync(CancellationToken.None);
-                }
-                else
-                {
-                    group.MarkProcessed(record);
-                    await group.CommitMarkedAsync(CancellationToken.None);
-                }
-            });
-            Assert.Equal(offset + 1, await test.Committed());
-        }
+            await group.CloseAsync(TimeSpan.Zero);
+            group.Ack(record);
+            await group.CommitAsync(CancellationToken.None);
+            committed.SetResult();
+        });
+        await committed.Task;
+        Assert.Equal(1, await test.Committed());
     });
 
     public static Task ACloseCancelsAHandlerAtItsTimeout() => With(1, 1, async test =>
@@ -193,14 +161,8 @@ internal static class GroupCommitTests
         }
     });
 
-    private static async Task<GroupConsumer> ReadBothPartitions(GroupFixture test)
-    {
-        var group = test.Join(Manual with { RebalanceTimeout = TimeSpan.FromMinutes(5) });
-        await group.CommitAsync();
-        await group.PollAsync(1, Assert.Patience);
-        await group.PollAsync(1, Assert.Patience);
-        return group;
-    }
+    private static async Task<ConsumerRecord[]> ReadBothPartitions(GroupConsumer group) =>
+        [.. await group.PollAsync(1, Assert.Patience), .. await group.PollAsync(1, Assert.Patience)];
 
     private static async Task AssertStale(Task commit) =>
         Assert.Equal(Code.StaleEpoch, (await Assert.Fails<MqException>(commit)).Code);

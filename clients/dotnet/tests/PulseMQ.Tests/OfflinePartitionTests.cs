@@ -32,7 +32,7 @@ internal static class OfflinePartitionTests
                 CommitInterval = Long,
                 RebalanceTimeout = Long,
 
-                // Without a callback, the rebalance would wait for the record that is never marked.
+                // Without a callback, the rebalance would wait for the record that is never acked.
                 OnRevoked = (_, _) => Task.CompletedTask,
             });
         var records = await Read(7);

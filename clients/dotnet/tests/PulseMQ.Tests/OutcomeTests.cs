@@ -7,41 +7,6 @@ namespace PulseMQ.Tests;
 /// <summary>Work that hasn't run is never acked or committed silently.</summary>
 internal static class OutcomeTests
 {
-    public static Task OperatorsThatReadAheadFail() => With(1, 4, async client =>
-    {
-        await Check(client.CreateQueueConsumer("q", ["t"]));
-        await Check(client.CreateGroupConsumer("g", ["t"]));
-        Assert.Equal([], (await client.Admin.GetGroupOffsetsAsync("g")).Where(o => o.Committed > 0));
-        var jobs = client.CreateQueueConsumer("q", ["t"]).Select(job => job.Attempt);
-        Assert.Equal([1, 1, 1, 1], await jobs.Take(4).ToListAsync());
-
-        static async Task Check<T>(IAsyncEnumerable<T> items)
-        {
-            await Assert.Fails<InvalidOperationException>(items.Chunk(2).FirstAsync().AsTask());
-            var unchunked = items.Chunk(1).Select(chunk => chunk[0]);
-            foreach (var source in new[] { items, items.Where(_ => true), unchunked })
-            {
-                await Assert.Fails<InvalidOperationException>(Parallel.ForEachAsync(
-                    source,
-                    new ParallelOptions { MaxDegreeOfParallelism = 2 },
-                    async (_, cancel) => await Task.Delay(Timeout.Infinite, cancel)));
-            }
-
-            await ((IAsyncDisposable)items).DisposeAsync();
-        }
-    });
-
-    public static Task AChunkAfterAnotherOperatorFailsOnceItHasWaited() => With(1, 0, async client =>
-    {
-        Task[] reads =
-        [
-            client.CreateQueueConsumer("q", ["t"]).Where(_ => true).Chunk(2).FirstAsync().AsTask(),
-            client.CreateGroupConsumer("g", ["t"]).Chunk(1).Chunk(2).FirstAsync().AsTask(),
-        ];
-        await client.CreateProducer().SendAsync("t", "one");
-        await Task.WhenAll(reads.Select(Assert.Fails<InvalidOperationException>));
-    });
-
     public static Task AnAckAfterANackIsIgnored() => With(1, 1, async client =>
     {
         var job = (await client.CreateQueueConsumer("q", ["t"]).PollAsync(1, Assert.Patience))[0];
@@ -67,49 +32,6 @@ internal static class OutcomeTests
             () => log.Any(text => text.Contains("before the broker confirmed")), "expected a warning");
     }
 
-    public static Task SequentialLoopsWorkInsideParallel() => With(1, 4, async client =>
-    {
-        await Parallel.ForEachAsync(["a", "b"], async (group, cancel) =>
-            await client.CreateQueueConsumer(group, ["t"]).Take(4).CountAsync(cancel));
-        await Assert.Fails<IOException>(Parallel.ForEachAsync(
-            client.CreateGroupConsumer("g", ["t"]),
-            new ParallelOptions { MaxDegreeOfParallelism = 1 },
-            (record, _) => record.Offset == 3 ? throw new IOException() : default));
-    });
-
-    public static Task OperatorsThatReadOneAtATimeWork() => With(1, 4, async client =>
-    {
-        await Check(name => client.CreateQueueConsumer("q" + name, ["t"]), (_, job) => job.AckAsync());
-        await Check(name => client.CreateGroupConsumer("g" + name, ["t"]),
-            (group, _) => ((GroupConsumer)group).CommitAsync());
-
-        static async Task Check<T>(
-            Func<string, IAsyncEnumerable<T>> create, Func<object, T, Task> finish)
-        {
-            Assert.Equal(4, await create("chunk").Chunk(1).Take(4).CountAsync());
-            var filtered = create("where").Where((_, index) => index != 1);
-            Assert.Equal(3, await filtered.Chunk(1).Take(3).CountAsync());
-            await foreach (var chunk in create("select").Take(4).Select(item => item).Chunk(1))
-            {
-                Assert.Equal(1, chunk.Length);
-            }
-
-            var (one, count) = (new ParallelOptions { MaxDegreeOfParallelism = 1 }, 0);
-            await Assert.Fails<IOException>(Parallel.ForEachAsync(create("one"), one, async (_, _) =>
-            {
-                await Task.Yield();
-                count = count < 3 ? count + 1 : throw new IOException();
-            }));
-
-            var items = create("manual");
-            await Parallel.ForEachAsync(items.Take(2), one, (item, _) => new(finish(items, item)));
-            await foreach (var chunk in items.Take(2).Chunk(1))
-            {
-                await finish(items, chunk[0]);
-            }
-        }
-    });
-
     public static Task LatestWithAPatternReadsAllOfNewPartitions() => With(1, 1, async client =>
     {
         await client.Admin.CreateQueueAsync(new("other"), "q");
@@ -126,17 +48,31 @@ internal static class OutcomeTests
         await client.CreateProducer().SendAsync(new("t", []) { Partition = 1 });
         await client.CreateProducer().SendAsync("u", "first");
         worker.Resume();
-        var received = worker.Take(2).Select(job => $"{job.Record}");
+        var received = Acking(worker).Take(2).Select(job => $"{job.Record}");
         Assert.Equal(["t/1@0", "u/0@0"], await received.Order().ToListAsync());
     });
 
-    public static Task ANackAfterTheAutomaticAckFails() => With(1, 2, async client =>
+    public static Task ANackAfterTheHandlersAckFails() => With(1, 1, async client =>
     {
-        var jobs = await client.CreateQueueConsumer("q", ["t"]).Take(2).ToListAsync();
-        await jobs[0].AckAsync();
-        await Assert.Fails<InvalidOperationException>(jobs[0].NackAsync());
-        await Assert.Fails<InvalidOperationException>(jobs[0].ReleaseAsync());
-        await Assert.Fails<InvalidOperationException>(jobs[0].ExtendAsync(Assert.Patience));
+        var (worker, handled) = (client.CreateQueueConsumer("q", ["t"]), new TaskCompletionSource<QueueMessage>());
+        var handling = worker.HandleAsync((each, _) => Task.FromResult(handled.TrySetResult(each)));
+        var job = await handled.Task;
+        await Assert.Eventually(() => job.Outcome is not null, "expected the handler's ack");
+        await job.AckAsync();
+        await Assert.Fails<InvalidOperationException>(job.NackAsync());
+        await Assert.Fails<InvalidOperationException>(job.ReleaseAsync());
+        await Assert.Fails<InvalidOperationException>(job.ExtendAsync(Assert.Patience));
+        await worker.CloseAsync(Assert.Patience);
+        await handling;
+    });
+
+    public static Task AnAckAfterTheLoopsNackFails() => With(1, 1, async client =>
+    {
+        await using var jobs = client.CreateQueueConsumer("q", ["t"]).GetAsyncEnumerator();
+        await jobs.MoveNextAsync();
+        var job = jobs.Current;
+        await AckTests.AssertUnfinished(jobs.MoveNextAsync().AsTask());
+        await Assert.Fails<InvalidOperationException>(job.AckAsync());
     });
 
     public static Task AGapIsCommittedBeforeItIsReported() => With(1, 30, async client =>
@@ -144,7 +80,7 @@ internal static class OutcomeTests
         await client.Admin.SeekGroupAsync("g", new("t", 0), Position.At(10));
         await client.Admin.DeleteRecordsAsync(new("t", 0), 20);
         var group = client.CreateGroupConsumer("g", ["t"], new() { CommitInterval = new(1, 0, 0) });
-        await Assert.Fails<PartitionException>(group.HandleAsync((_, _) => Task.CompletedTask));
+        await Assert.Fails<PartitionException>(group.FirstAsync().AsTask());
         Assert.Equal(20, (await client.Admin.GetGroupOffsetsAsync("g")).Single().Committed);
         Assert.Equal(20, (await group.FirstAsync()).Offset);
     });
@@ -319,7 +255,7 @@ internal static class OutcomeTests
         using var child = Process.Start(
             "dotnet", [typeof(Program).Assembly.Location, nameof(ExitWhileClosing), broker.Address]);
         await child.WaitForExitAsync();
-        var attempts = client.CreateQueueConsumer("q", ["t"]).Select(job => job.Attempt);
+        var attempts = Acking(client.CreateQueueConsumer("q", ["t"])).Select(job => job.Attempt);
         Assert.Equal([1, 1], await attempts.Take(2).ToListAsync());
     }
 

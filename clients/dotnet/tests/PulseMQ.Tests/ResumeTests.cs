@@ -54,21 +54,17 @@ internal static class ResumeTests
         await Admit(cluster);
     }
 
-    public static async Task AMemberThatHasLeftDropsItsOtherPartitionsErrors()
+    public static async Task AWorkerThatHasLeftDropsItsOtherPartitionsErrors()
     {
         using var cluster = new FakeCluster();
         cluster.On<LeaseRequest>(request => request.Fail(Denied));
-        cluster.On<FetchOffsetsRequest>(request => request.Fail(Denied));
         await using var client = new MqClient(cluster.Address(1));
         var worker = client.CreateQueueConsumer("q", ["t"]);
         await FailAndLeave(worker.HandleAsync((_, _) => Task.CompletedTask));
-        var group = client.CreateGroupConsumer("g", ["t"]);
-        await FailAndLeave(group.HandleAsync((_, _) => Task.CompletedTask));
 
         cluster.On<JoinGroupRequest>(request => request.Respond(Empty<JoinGroupResponse>()));
         cluster.On<LeaveGroupRequest>(request => request.Respond(Empty<LeaveGroupResponse>()));
         Assert.Equal([], await worker.PollAsync(1, TimeSpan.Zero));
-        Assert.Equal([], await group.PollAsync(1, TimeSpan.Zero));
 
         async Task FailAndLeave(Task handling)
         {
@@ -117,7 +113,6 @@ internal static class ResumeTests
     public static async Task ARequesterWorksAgainAfterItsReaderHasStopped()
     {
         using var cluster = new FakeCluster();
-        cluster.On<HelloRequest>(r => r.Respond(Hello(r.Node) with { Features = ["attributes"] }));
         var end = Empty<ListOffsetsResponse>() with { Items = [Empty<ListOffsetsResult>()] };
         cluster.On<ListOffsetsRequest>(request => request.Respond(end));
         await using var client = new MqClient(cluster.Address(1));
@@ -151,7 +146,7 @@ internal static class ResumeTests
     public static Task AMemberReturnsNothingAfterItsSession() => ClientTests.With(1, 2, async client =>
     {
         var group = client.CreateGroupConsumer("g", ["t"]);
-        await group.PollAsync(1, Assert.Patience);
+        group.Ack(await group.PollAsync(1, Assert.Patience));
         Task<IReadOnlyList<ConsumerRecord>> poll;
         lock (group.Handout.Loop.Gate)
         {

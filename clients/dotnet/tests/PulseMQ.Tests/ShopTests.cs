@@ -17,7 +17,7 @@ internal static class ShopTests
         await producer.SendAsync("orders", "2 books", key: "customer-7");
 
         var rows = 0;
-        var running = Task.WhenAll(Bill(), Archive());
+        var running = Task.WhenAll(Bill(), Archive(), Audit());
         await Assert.Eventually(() => rows == 1, "expected the order to be archived");
         while ((await client.Admin.GetGroupOffsetsAsync("billing")).All(each => each.Committed < 1))
         {
@@ -41,6 +41,17 @@ internal static class ShopTests
             await using var archive = client.CreateGroupConsumer("archive", ["orders"]);
             using var stop = stopping.Register(() => archive.CloseAsync(TimeSpan.FromSeconds(25)));
             await archive.HandleBatchesAsync(100, (orders, cancel) => InsertRows(orders, cancel));
+        }
+
+        async Task Audit()
+        {
+            await using var audit = client.CreateGroupConsumer("audit", ["orders"]);
+            using var stop = stopping.Register(() => audit.CloseAsync(TimeSpan.FromSeconds(25)));
+            await foreach (var order in audit)
+            {
+                Console.WriteLine($"Audited {order.Text}");
+                audit.Ack(order);
+            }
         }
 
         Task InsertRows(IReadOnlyList<ConsumerRecord> orders, CancellationToken cancel) =>
@@ -145,7 +156,7 @@ internal static class ShopTests
             File.ReadAllText("tests/PulseMQ.Tests/ShopTests.cs")
             + File.ReadAllText("tests/PulseMQ.Tests/HostingTests.cs"));
         var blocks = File.ReadAllText("README.md").Split("```csharp")[1..];
-        Assert.Equal(6, blocks.Length);
+        Assert.Equal(7, blocks.Length);
 
         // A complete program's directives, statements and types are in different places here.
         var parts = blocks.SelectMany(block => block.Split("```")[0].Split("\n\n"))

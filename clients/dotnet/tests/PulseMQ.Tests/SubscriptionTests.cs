@@ -69,7 +69,7 @@ internal static class SubscriptionTests
 
     public static async Task ARejectedOrDisconnectedSubscriptionIsRetried()
     {
-        await using var rig = new Rig(new(), "many-subscriptions");
+        await using var rig = new Rig(new());
         await rig.Consumer.AssignAsync(First, Position.At(0));
         await rig.AnswerFetch();
         (await rig.Cluster.Next<SubscribeRequest>())
@@ -81,14 +81,6 @@ internal static class SubscriptionTests
         Assert.Equal(["t/0@0"], await rig.Read(1));
     }
 
-    public static async Task AnOlderBrokerGetsLongPolls()
-    {
-        await using var rig = new Rig(new());
-        await rig.Consumer.AssignAsync(First, Position.At(0));
-        Assert.Equal(500u, (await rig.AnswerFetch()).MaxWaitMs);
-        Assert.Equal(500u, (await rig.AnswerFetch()).MaxWaitMs);
-    }
-
     /// <summary>A consumer of a fake broker whose fetch responses are empty.</summary>
     private sealed class Rig : IAsyncDisposable
     {
@@ -96,9 +88,8 @@ internal static class SubscriptionTests
         private readonly MqClient client;
         private Request? created;
 
-        public Rig(ConsumerOptions options, params string[] features)
+        public Rig(ConsumerOptions options)
         {
-            Cluster.On<HelloRequest>(r => r.Respond(Hello(r.Node) with { Features = features }));
             client = new(Cluster.Address(1));
             Consumer = client.CreateConsumer(options);
         }
@@ -109,7 +100,7 @@ internal static class SubscriptionTests
         /// <summary>Returns a consumer that has subscribed to partitions 0 and 1.</summary>
         public static async Task<Rig> Start(ConsumerOptions options)
         {
-            var rig = new Rig(options, "many-subscriptions");
+            var rig = new Rig(options);
             for (var partition = 0; partition < 2; partition++)
             {
                 await rig.Consumer.AssignAsync(new Partition("t", partition), Position.At(0));

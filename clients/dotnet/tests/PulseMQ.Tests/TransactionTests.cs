@@ -63,7 +63,7 @@ internal static class TransactionTests
         await using var client = new MqClient(broker.Address);
         await client.Admin.CreateTopicAsync(new("t", 2));
         var consumer = client.CreateGroupConsumer("g", ["t"]);
-        IReadOnlyList<ConsumerRecord> polled;
+        IReadOnlyList<ConsumerRecord> polled = [];
         do
         {
             await client.TransactAsync(async tx =>
@@ -71,6 +71,7 @@ internal static class TransactionTests
                 await tx.SendAsync(new ProducerRecord("t", [0]) { Partition = 0 });
                 await tx.SendAsync(new ProducerRecord("t", [1]) { Partition = 1 });
             });
+            consumer.Ack(polled);
             polled = await consumer.PollAsync(100, Assert.Patience);
         }
         while (polled.DistinctBy(record => record.Partition).Count() < 2);
@@ -85,6 +86,7 @@ internal static class TransactionTests
         {
             var again = await consumer.PollAsync(100, Assert.Patience);
             Assert.True(again.Count > 0, $"{missing.First()} was not redelivered");
+            consumer.Ack(again);
             missing.ExceptWith(again.Select(record => (record.Partition, record.Offset)));
         }
     }

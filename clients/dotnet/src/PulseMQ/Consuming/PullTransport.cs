@@ -1,14 +1,9 @@
 namespace PulseMQ.Consuming;
 
-/// <summary>
-/// Fetches a partition's backlog, and then waits for new messages in a subscription. Older brokers
-/// allow too few subscriptions, so they get long polls.
-/// </summary>
+/// <summary>Fetches a partition's backlog, and then waits for new messages in a subscription.</summary>
 internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
 {
     private const int FetchesMax = 64;
-    private const uint WaitMs = 500;
-    private const uint WaitMsInTurns = 50;
 
     // Until a batch has arrived, a fetch reserves the broker's default limit for one.
     private const int UnknownBatchBytes = 1 << 20;
@@ -20,7 +15,6 @@ internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
     private readonly LinkedList<TaskCompletionSource<int>> line = new();
     private int fetches;
     private long askedBytes;
-    private bool longPolling;
 
     public bool NeedsRoom => fetches == 0 && (line.Count > 0 || fetcher.Room < 0);
 
@@ -31,7 +25,7 @@ internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
         AskedBytesMax / Math.Clamp(fetcher.Count, 1, FetchesMax), 1, fetcher.Options.FetchBytes);
 
     /// <summary>A response has at least one batch, however few bytes were requested.</summary>
-    private int Reservation => fetcher.BatchBytes > 0 || longPolling
+    private int Reservation => fetcher.BatchBytes > 0
         ? Math.Clamp(fetcher.BatchBytes, Share, fetcher.Options.BufferBytes)
         : Math.Max(Share, Math.Min(UnknownBatchBytes, AskedBytesMax));
 
@@ -43,17 +37,9 @@ internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
 
     public async Task Read(Cursor cursor, Connection leader)
     {
-        var polls = longPolling = !leader.Hello.Features.Contains("many-subscriptions");
         while (cursor.IsReading && await Turn(cursor) is var size and > 0)
         {
-            var takesTurns = fetcher.Count > FetchesMax || line.Count > 0;
-            var waitMs = !polls ? 0 : takesTurns ? WaitMsInTurns : WaitMs;
-            var caughtUp = await Fetch(cursor, leader, size, waitMs);
-            if (polls)
-            {
-                fetcher.Recovered(cursor);
-            }
-            else if (caughtUp)
+            if (await Fetch(cursor, leader, size))
             {
                 await Wait(cursor, leader);
             }
@@ -113,7 +99,7 @@ internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
     }
 
     /// <summary>Uses a turn, and returns whether the partition has caught up.</summary>
-    private async Task<bool> Fetch(Cursor cursor, Connection leader, int size, uint waitMs)
+    private async Task<bool> Fetch(Cursor cursor, Connection leader, int size)
     {
         var request = new FetchRequest
         {
@@ -123,14 +109,14 @@ internal sealed class PullTransport(Loop loop, Fetcher fetcher) : ITransport
             Offset = cursor.Received.Offset,
             LastEpoch = cursor.Received.Epoch,
             MinBytes = 1,
-            MaxWaitMs = waitMs,
+            MaxWaitMs = 0,
             MaxBytes = (uint)Math.Min(size, fetcher.Options.FetchBytes),
             MaxRecords = 0,
         };
         List<FetchResponse> chunks = [];
         try
         {
-            var last = await leader.Call<FetchResponse>(request.Write, waitMs, chunk =>
+            var last = await leader.Call<FetchResponse>(request.Write, 0, chunk =>
             {
                 chunks.Add(chunk);
                 return !chunk.More;

@@ -82,6 +82,7 @@ public interface IAdmin
     /// <summary>
     /// Resets a group's committed offset, forward or backward. If the group has active consumers,
     /// this fails with <c>GroupNotEmpty</c> unless <c>force</c> is true, which removes them.
+    /// A queue group must already consume the topic.
     /// </summary>
     Task SeekGroupAsync(
         string group,

@@ -32,7 +32,7 @@ public interface IMqClient : IAsyncDisposable, IDisposable
 
     /// <summary>
     /// Runs a function once, and atomically commits the messages that it sends and the jobs and
-    /// messages that it acknowledges. It needs a broker of release 0.3 or later.
+    /// messages that it acknowledges.
     /// </summary>
     /// <remarks>
     /// If the function throws, the transaction aborts and the exception is rethrown. Cancellation

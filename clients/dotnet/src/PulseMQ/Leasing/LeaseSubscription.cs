@@ -23,8 +23,6 @@ internal sealed class LeaseSubscription
 
     public uint Node => leader.Hello.NodeId;
 
-    public bool CanDecline => leader.Hello.Features.Contains("decline");
-
     public async Task Add(Ownership ownership, long startOffset)
     {
         var added = new LeasePartition

@@ -26,8 +26,8 @@ internal sealed class QueueSession(
     /// <summary>The sources that no longer lease, but may still have running jobs.</summary>
     public List<LeaseSource> Revoked { get; private set; } = [];
 
-    /// <summary>Whether it leases from several brokers, and may decline the jobs of all.</summary>
-    public bool CanShareCredit => byNode.Count > 1 && byNode.Values.All(each => each.CanDecline);
+    /// <summary>Whether it leases from several brokers, and so may decline jobs.</summary>
+    public bool CanShareCredit => byNode.Count > 1;
 
     public LeaseSource? SourceOf(LeasedPush push) =>
         sources.GetValueOrDefault((push.TopicId, push.Partition));

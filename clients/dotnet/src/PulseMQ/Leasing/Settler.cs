@@ -84,9 +84,6 @@ internal sealed class Settler(
             Reason = reason == "" ? reason : Failures.Cut(reason),
         };
 
-    private static bool IsSnooze(SettledRange range) =>
-        range is { Outcome: Settlement.Release, DelayMs: > 0 };
-
     /// <summary>The broker also returns LEASE_LOST for an outcome that it has already stored.</summary>
     private static MqException? ErrorOf(SettledRange sent, Failure error, bool maybeStored) =>
         error.Code switch
@@ -118,12 +115,8 @@ internal sealed class Settler(
         {
             // Ranges may not overlap: an outcome behind an extension of its record waits a turn.
             SortedList<long, (SettledRange Range, TaskCompletionSource Result)> sent = [];
-
-            // A 0.2 broker rejects a whole request that has a snooze, so those are sent separately.
-            var snoozes = IsSnooze(gathered.Peek().Range);
             while (sent.Count < RangesMax
                 && gathered.TryPeek(out var next)
-                && IsSnooze(next.Range) == snoozes
                 && sent.TryAdd(next.Range.BaseOffset, next))
             {
                 gathered.Dequeue();

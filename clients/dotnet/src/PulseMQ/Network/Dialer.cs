@@ -37,6 +37,13 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
                 throw new MqException(ErrorKind.Connection, "the server is not a PulseMQ broker");
             }
 
+            if (hello.BrokerVersion.TrimStart('v') is ['0', '.', >= '0' and <= '8', '.', ..])
+            {
+                throw new MqException(
+                    Code.UnsupportedVersion,
+                    $"the broker runs release {hello.BrokerVersion}; upgrade it to 0.9 or later");
+            }
+
             if (hello.Mechanisms.Count > 0)
             {
                 await LogIn(connection, deadline);

@@ -265,13 +265,6 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                 throw new MqException(Code.BatchTooLarge, $"{size} bytes exceeds the broker's batch limit of {limit}");
             }
 
-            if (!leader.Hello.Features.Contains("attributes") && batch.HasAttributes)
-            {
-                throw new MqException(
-                    Code.UnsupportedVersion,
-                    "this broker does not support IDs, delays, TTLs or priorities: upgrade it");
-            }
-
             batch.InFlight = true;
             Linger.SetBusy(true);
             batch.Attempts++;

@@ -32,13 +32,6 @@ internal sealed class TransactionName(
             // Each attempt needs a new name, because a lost connection invalidates the last one.
             name = Guid.NewGuid().ToString("N");
             var coordinator = await Connect(cluster, name);
-            if (coordinator.Hello.Commands.All(c => c.Command != InitTransactionRequest.Command))
-            {
-                throw new MqException(
-                    Code.UnknownCommand,
-                    "the broker does not support transactions; upgrade it to release 0.3 or later");
-            }
-
             var request = new InitTransactionRequest { Name = name, TimeoutMs = timeoutMs };
             var response = await coordinator.Call<InitTransactionResponse>(request.Write);
             var first = new TransactionRef

@@ -1,0 +1,173 @@
+using static PulseMQ.Tests.GroupFixture;
+
+namespace PulseMQ.Tests;
+
+/// <summary>Only an ack or a handler's success finishes a message.</summary>
+internal static class AckTests
+{
+    public static Task OperatorsThatReadAheadFailAndLoseNothing() => With(1, 4, async test =>
+    {
+        await Check(test.Client.CreateQueueConsumer("q", ["t"]));
+        await Check(test.Join());
+        Assert.Equal(0, await test.Committed());
+        var queue = (await test.Client.Admin.DescribeQueueAsync("q")).Single();
+        Assert.Equal(4, queue.Available + queue.Leased + queue.Delayed);
+
+        static async Task Check<T>(IAsyncEnumerable<T> items)
+        {
+            await AssertUnfinished(items.Where(_ => true).Chunk(2).FirstAsync().AsTask());
+            await AssertUnfinished(Parallel.ForEachAsync(
+                items,
+                new ParallelOptions { MaxDegreeOfParallelism = 2 },
+                async (_, cancel) => await Task.WhenAny(Task.Delay(Timeout.Infinite, cancel))));
+            await ((IAsyncDisposable)items).DisposeAsync();
+        }
+    });
+
+    public static Task TheErrorNamesTheMessageAndTheFix() => With(1, 1, async test =>
+    {
+        var group = test.Join();
+        await group.PollAsync(1, Assert.Patience);
+        Assert.Equal(
+            "t/0 offset 0 was not acked before the next read, and will be redelivered. Add consumer.Ack(record) "
+                + "after you process or skip it, or use consumer.HandleAsync. To ack later, as with tasks or "
+                + "channels, set AutoMark = false",
+            (await AssertUnfinished(group.PollAsync(1, Assert.Patience).AsTask())).Message);
+        Assert.Equal(0, (await group.PollAsync(1, Assert.Patience))[0].Offset);
+        await AssertUnfinished(group.HandleAsync((_, _) => Task.CompletedTask));
+    });
+
+    public static Task MarkProcessedCoversOneMessage() => With(1, 3, async test =>
+    {
+        var group = test.Join(new() { AutoMark = false });
+        List<ConsumerRecord> records = [];
+        while (records.Count < 3)
+        {
+            records.AddRange(await group.PollAsync(3, Assert.Patience));
+        }
+
+        group.MarkProcessed(records[2]);
+        await group.CommitMarkedAsync();
+        Assert.Equal(0, await test.Committed());
+        group.Ack(records.Where(record => record.Offset < 2));
+        await group.CommitMarkedAsync();
+        Assert.Equal(3, await test.Committed());
+    });
+
+    public static Task ABreakInManualModeKeepsEarlierMessagesOpen() => With(1, 3, async test =>
+    {
+        var group = test.Join(new() { AutoMark = false });
+        group.Ack(await group.Take(2).ToListAsync());
+        await group.CommitMarkedAsync();
+        Assert.Equal(1, await test.Committed());
+        Assert.Equal(1, (await group.FirstAsync()).Offset);
+    });
+
+    public static Task AFailedSendRedeliversItsMessageButNoEarlierOne() => With(1, 3, async test =>
+    {
+        var (group, producer) = (test.Join(), test.Client.CreateProducer());
+        await test.Client.Admin.CreateTopicAsync(new("out", 1));
+        await Assert.Fails<SendException>(group.HandleAsync((record, cancel) =>
+        {
+            _ = producer.SendAsync(new("out", new byte[record.Offset == 1 ? 20 << 20 : 1]), cancel);
+            return Task.CompletedTask;
+        }));
+        await producer.FlushAsync();
+        await group.CommitAsync();
+        Assert.Equal(1, await test.Committed());
+        Assert.Equal(1, (await group.FirstAsync()).Offset);
+    });
+
+    public static Task ACanceledSendFailsItsHandler() => With(1, 1, async test =>
+    {
+        var (group, producer) = (test.Join(), test.Client.CreateProducer());
+        await Assert.Fails<OperationCanceledException>(group.HandleAsync((record, cancel) =>
+        {
+            _ = producer.SendAsync("t", "never", cancel: new(canceled: true));
+            return Task.CompletedTask;
+        }));
+        await group.CloseAsync(Assert.Patience);
+        Assert.Equal(0, await test.Committed());
+    });
+
+    public static Task ASendAfterTheHandlerBelongsToNobody() => With(1, 1, async test =>
+    {
+        var (group, producer) = (test.Join(), test.Client.CreateProducer());
+        var (started, returned, sent) = (Gate(), Gate(), Gate());
+        var handling = group.HandleAsync((record, cancel) =>
+        {
+            _ = SendLater();
+            return Task.CompletedTask;
+        });
+        await started.Task;
+        await group.CloseAsync(Assert.Patience);
+        await handling;
+        Assert.Equal(1, await test.Committed());
+        returned.SetResult();
+        await sent.Task;
+        await Assert.Fails<SendsFailedException>(producer.FlushAsync());
+
+        async Task SendLater()
+        {
+            started.SetResult();
+            await returned.Task;
+            _ = producer.SendAsync(new("t", new byte[20 << 20]));
+            sent.SetResult();
+        }
+    });
+
+    public static Task ATransactionWaitsForTheSendsOfEarlierCalls() => With(1, 2, async test =>
+    {
+        await test.Client.Admin.CreateTopicAsync(new("out", 1));
+        var (group, acked) = (test.Join(), Gate());
+        var producer = test.Client.CreateProducer(new() { Linger = TimeSpan.FromSeconds(20) });
+        var handling = group.HandleAsync((record, cancel) =>
+        {
+            if (record.Offset == 0)
+            {
+                _ = producer.SendAsync("out", "first", cancel: cancel);
+                return Task.CompletedTask;
+            }
+
+            return test.Client.TransactAsync(
+                tx =>
+                {
+                    tx.Ack(group, record);
+                    acked.SetResult();
+                    return Task.CompletedTask;
+                },
+                cancel: cancel);
+        });
+        await acked.Task;
+        await producer.FlushAsync();
+        await group.CloseAsync(Assert.Patience);
+        await handling;
+        Assert.Equal(2, await test.Committed());
+    });
+
+    public static Task AFullBufferDelaysTheNextHandler() => With(1, 9, async test =>
+    {
+        using var silent = new FakeCluster();
+        var other = new MqClient(silent.Address(1), new() { OnWarning = (_, _) => { } });
+        var (group, producer, calls) = (test.Join(), other.CreateProducer(new() { BufferBytes = 100 }), 0);
+        var handling = group.HandleAsync((record, cancel) =>
+        {
+            calls++;
+            _ = producer.SendAsync(new("out", new byte[100]), CancellationToken.None);
+            return Task.CompletedTask;
+        });
+        await Assert.Eventually(() => calls >= 2, "expected a call whose send doesn't fit");
+        await group.CloseAsync(TimeSpan.FromSeconds(1));
+        await handling;
+        Assert.Equal(2, calls);
+        Assert.Equal(0, await test.Committed());
+        await Assert.Fails<SendsFailedException>(other.CloseAsync(TimeSpan.Zero));
+    });
+
+    internal static async Task<MqException> AssertUnfinished(Task read)
+    {
+        var error = await Assert.Fails<MqException>(read);
+        Assert.True(error is { Kind: ErrorKind.Unfinished, Retriable: false, Temporary: false }, $"got {error}");
+        return error;
+    }
+}
