@@ -37,6 +37,14 @@ internal static class AckTests
         await AssertUnfinished(group.HandleAsync((_, _) => Task.CompletedTask));
     });
 
+    public static Task ALoopThatNeverReadsKeepsThePollOpen() => With(1, 2, async test =>
+    {
+        var group = test.Join();
+        await group.PollAsync(1, Assert.Patience);
+        await Assert.Fails<OperationCanceledException>(group.FirstAsync(new CancellationToken(true)).AsTask());
+        await AssertUnfinished(group.PollAsync(1, Assert.Patience).AsTask());
+    });
+
     public static Task MarkProcessedCoversOneMessage() => With(1, 3, async test =>
     {
         var group = test.Join(new() { AutoMark = false });

@@ -1,3 +1,5 @@
+using PulseMQ.Consuming;
+
 namespace PulseMQ.Tests;
 
 internal static class OpenSetTests

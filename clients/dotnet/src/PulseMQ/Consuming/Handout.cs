@@ -279,10 +279,10 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         if (record is not null)
         {
             Open.GiveBack(record);
+            lastPolled.Clear();
         }
 
         Enumerating = false;
-        lastPolled.Clear();
         fetcher.Changed.Pulse();
     }
 
