@@ -107,7 +107,7 @@ public sealed class GroupConsumer : IGroupConsumer
         return new HandlerLoop(cluster, Group, options, handout, 1, keepTurns, Process).Run(cancel);
 
         Task Process(IReadOnlyList<ConsumerRecord> records, CancellationToken stop) =>
-            Telemetry.Process(records[0], Group, () => handler(records[0], stop));
+            Telemetry.Process(records[0], Group, handler, records[0], stop);
     }
 
     /// <inheritdoc/>

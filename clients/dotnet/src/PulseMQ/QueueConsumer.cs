@@ -183,7 +183,7 @@ public sealed class QueueConsumer : IQueueConsumer
         var sends = HandlerSends.Begin();
         try
         {
-            await Telemetry.Process(message.Record, Group, () => handler(message, work.Token));
+            await Telemetry.Process(message.Record, Group, handler, message, work.Token);
         }
         catch (Exception e)
         {

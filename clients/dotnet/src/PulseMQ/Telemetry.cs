@@ -67,15 +67,17 @@ internal static class Telemetry
         }
     }
 
-    public static async Task Process(ConsumerRecord record, string group, Func<Task> handler)
+    public static Task Process<T>(
+        ConsumerRecord record, string group, Func<T, CancellationToken, Task> handler, T message, CancellationToken cancel) =>
+        Source.HasListeners() ? Trace(record, group, handler, message, cancel) : handler(message, cancel);
+
+    private static async Task Trace<T>(
+        ConsumerRecord record, string group, Func<T, CancellationToken, Task> handler, T message, CancellationToken cancel)
     {
-        var topic = record.Partition.Topic;
-        using var activity = Source.HasListeners()
-            ? Start("process", ActivityKind.Consumer, record.TraceContext, topic, group)
-            : null;
+        using var activity = Start("process", ActivityKind.Consumer, record.TraceContext, record.Partition.Topic, group);
         try
         {
-            await handler().ConfigureAwait(false);
+            await handler(message, cancel).ConfigureAwait(false);
         }
         catch (Exception e)
         {

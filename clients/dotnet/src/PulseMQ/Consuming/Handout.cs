@@ -350,7 +350,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
             Open.ThrowIfOverdue();
         }
 
-        if (!Take(() => fetcher.Take(records, max)))
+        if (!Take(records, max, null))
         {
             return false;
         }
@@ -375,7 +375,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         // Checked under the gate, so that a failed call's records start no second call.
         stop.ThrowIfCancellationRequested();
         List<ConsumerRecord> records = [];
-        if (!Take(() => fetcher.TakeAndReserve(records, limitOf, keepsTurns)))
+        if (!Take(records, 0, limitOf))
         {
             return null;
         }
@@ -387,12 +387,16 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         return call;
     }
 
-    private bool Take(Func<bool> takeBuffered)
+    /// <summary>Takes up to max records for a poll, or one partition's records for a handler.</summary>
+    private bool Take(List<ConsumerRecord> records, int max, Func<Partition, int>? limitOf)
     {
         Status.ThrowPending();
         try
         {
-            return !Withheld && !Status.SessionExpired && Acks.Rewind() && takeBuffered();
+            return !Withheld
+                && !Status.SessionExpired
+                && Acks.Rewind()
+                && (limitOf is null ? fetcher.Take(records, max) : fetcher.TakeAndReserve(records, limitOf, keepsTurns));
         }
         catch (PartitionException gap) when (gap.Next is { } next)
         {
