@@ -153,6 +153,7 @@ public sealed class GroupConsumer : IGroupConsumer
     /// <inheritdoc/>
     public async Task CommitAsync(CancellationToken cancel = default)
     {
+        await handout.CheckOwnCall(cancel).ConfigureAwait(false);
         List<OwnedPartition> blocked;
         lock (cluster.Loop.Gate)
         {

@@ -45,6 +45,22 @@ internal static class AckTests
         await AssertUnfinished(group.PollAsync(1, Assert.Patience).AsTask());
     });
 
+    public static Task AHandlerMustAckItsMessageBeforeACommit() => With(1, 2, async test =>
+    {
+        var group = test.Join(new() { CommitInterval = TimeSpan.FromHours(1) });
+        await AssertUnfinished(group.HandleAsync((record, cancel) =>
+        {
+            if (record.Offset == 0)
+            {
+                group.Ack(record);
+            }
+
+            return group.CommitAsync(cancel);
+        }));
+        Assert.Equal(1, await test.Committed());
+        Assert.Equal(1, (await group.FirstAsync()).Offset);
+    });
+
     public static Task MarkProcessedCoversOneMessage() => With(1, 3, async test =>
     {
         var group = test.Join(new() { AutoMark = false });

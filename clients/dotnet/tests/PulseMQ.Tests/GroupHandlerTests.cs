@@ -36,7 +36,7 @@ internal static class GroupHandlerTests
             await Assert.Fails<IOException>(group.HandleBatchesAsync(3, async (records, cancel) =>
             {
                 offsets.AddRange(records.Select(record => record.Offset));
-                await group.CommitAsync(cancel);
+                await group.CommitMarkedAsync(cancel);
                 throw new IOException();
             }));
         }

@@ -16,6 +16,9 @@ internal sealed class HandlerCall(OwnedPartition owned, List<ConsumerRecord> rec
     /// <summary>The records, until the handler has returned.</summary>
     public List<ConsumerRecord>? Records { get; set; } = records;
 
+    /// <summary>The ambient context of the handler's code.</summary>
+    public HandlerSends? Sends { get; set; }
+
     public long FirstOffset { get; } = records[0].Offset;
     public long NextOffset { get; } = records[^1].Offset + 1;
     public int Count { get; } = records.Count;

@@ -100,7 +100,7 @@ internal sealed class HandlerLoop(
     private async ValueTask Process(HandlerCall call, CancellationTokenSource stop, CancellationToken cancel)
     {
         var succeeded = false;
-        var sends = HandlerSends.Begin();
+        var sends = call.Sends = HandlerSends.Begin();
         using var work = cancel.CanBeCanceled
             ? CancellationTokenSource.CreateLinkedTokenSource(cancel, call.Canceled)
             : null;

@@ -273,6 +273,47 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
             owned.IsBusy && (!lastPolled.Contains(owned) || owned.Open.HasBelow(owned.PolledFrom));
     }
 
+    /// <summary>
+    /// In a handler, throws unless a commit will cover the call's own records. It first waits for the
+    /// sends of the partition's earlier calls.
+    /// </summary>
+    public async ValueTask CheckOwnCall(CancellationToken cancel)
+    {
+        HandlerCall? call;
+        lock (loop.Gate)
+        {
+            call = HandlerSends.Current is { } sends
+                ? Activity.Calls.FirstOrDefault(each => each.Sends == sends)
+                : null;
+        }
+
+        if (call is not { Owned: var owned })
+        {
+            return;
+        }
+
+        await fetcher.Changed.Until(() => !owned.Sending.Any(each => each != call), cancel: cancel)
+            .ConfigureAwait(false);
+        lock (loop.Gate)
+        {
+            if (owned.Lost && owned.Committed < call.NextOffset)
+            {
+                throw new MqException(Code.StaleEpoch, $"the consumer no longer owns {owned.Partition}");
+            }
+
+            if (owned.IsBusy && owned.Open.HasBelow(call.NextOffset))
+            {
+                var error = MqException.Unfinished(
+                    owned.Partition,
+                    owned.FirstOpen.Offset,
+                    "before its handler's commit",
+                    "Add consumer.Ack(record) before CommitAsync, or just return from the handler");
+                Open.GiveBack(owned);
+                throw error;
+            }
+        }
+    }
+
     /// <summary>Ends a loop, and redelivers its record unless it was acked.</summary>
     public void Leave(ConsumerRecord? record)
     {

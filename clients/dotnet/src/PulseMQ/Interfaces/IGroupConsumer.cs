@@ -81,7 +81,7 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// Acks the last poll or loop iteration and commits, even after a close. It throws
     /// <see cref="ErrorKind.Unfinished"/> if an earlier message is not acked, and <c>StaleEpoch</c> if
     /// another consumer has taken over a partition of the last poll, or of a closed consumer. In a
-    /// handler or a rebalance callback, it acks nothing.
+    /// rebalance callback, it acks nothing. A handler must first ack its own messages.
     /// </summary>
     /// <remarks>
     /// After a commit times out on an offline partition, later commits store the offsets of the
