@@ -14,6 +14,7 @@ export type Code =
   | 'BUFFER_FULL'
   | 'SENDS_FAILED' // see SendsFailedError
   | 'CLOSED'
+  | 'UNFINISHED' // a message was not acked in time, and will be redelivered
   | 'PLAINTEXT_TOKEN' // a token would be sent unencrypted to another host
   | 'OUTCOME_UNKNOWN' // a transaction may or may not have committed
   | 'NO_REPLY' // a request timed out

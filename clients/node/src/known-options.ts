@@ -49,6 +49,15 @@ export function rejectGenerator(handler: unknown): void {
   );
 }
 
+/** Rejects the result of a handler that wraps a generator function, whose body has not run. */
+export function rejectGenerated(result: unknown): void {
+  if (typeof result !== 'object' || !Object.prototype.toString.call(result).endsWith('Generator]'))
+    return;
+  throw new TypeError(
+    'the handler returned a generator, whose body has not run; do the work in an ordinary or async function',
+  );
+}
+
 const reading = {
   start: 1,
   reset: 1,

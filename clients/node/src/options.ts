@@ -61,7 +61,7 @@ export interface ConnectOptions extends Abortable {
   /** Whether the token may be sent over mq:// to a host other than loopback. Default: false. */
   allowPlaintextToken?: boolean;
   interceptors?: Interceptor[];
-  /** Called with background failures, such as a failed automatic ack. */
+  /** Called with background failures, such as a failed ack that nobody awaits. */
   onError?: (error: Error) => void;
 }
 
@@ -136,13 +136,16 @@ export interface GroupOptions extends ConsumerOptions, MemberOptions {
   concurrency?: number;
   /**
    * How long a handler call may take, or the application may go without polling, before the
-   * consumer leaves the group. Default: 5 min.
+   * consumer leaves the group. In manual mode, it also limits the time until an ack. Default: 5 min.
    */
   pollInterval?: number;
-  /** The interval between automatic commits. false disables them. Default: 1 s. */
+  /**
+   * The interval between commits. Default: 1 s. false selects manual mode, in which you can read
+   * more messages before you ack. Its acks are committed every second.
+   */
   commitInterval?: number | false;
   /**
-   * Whether a group with manual commits stores its start immediately, so that a restart skips
+   * Whether a group in manual mode stores its start immediately, so that a restart skips
    * nothing. Default: true. With false, a 'latest' start is stored with the first commit.
    */
   commitStart?: boolean;

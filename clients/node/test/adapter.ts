@@ -25,6 +25,12 @@ type Fields = pulsemq.ConnectOptions &
     autoCommit?: 'false';
     assignDelay?: number;
     replyTo?: string;
+    hold?: 'true';
+    offsets: string | number;
+    via?: string;
+    to: string;
+    observe?: 'true';
+    batches?: 'true';
     limit: number;
     count: number;
     wait?: number;
@@ -150,7 +156,7 @@ function transaction(client: pulsemq.Client, { transactionTimeout: timeout }: Fi
       accepted(() =>
         Promise.all(f.values.split(',').map((v) => tx.send(f.topic, decode(v), sendOptions(f)))),
       ),
-    ack: (f) => accepted(() => (objects.get(f.from)?.ackLast?.(f) as AckIn)(tx)),
+    ack: (f) => accepted(() => (objects.get(f.from)?.ackIn?.(f) as AckIn)(tx)),
     commit: () => finish(true),
     abort: () => finish(false),
   };
@@ -162,6 +168,7 @@ function producer(sdk: pulsemq.Producer): Verbs {
     [r.partition, r.offset ?? -1, r.durability, r.duplicate, r.scheduled].join(':');
   return {
     close: (f) => sdk.close(f.timeout),
+    sdk: () => sdk,
     flush: () => sdk.flush().then(() => undefined),
     results: async () => ({ results: await Promise.all(results.splice(0)) }),
     submit: async (f) => {
@@ -179,30 +186,108 @@ function producer(sdk: pulsemq.Producer): Verbs {
   };
 }
 
-function consumer(sdk: pulsemq.Consumer | pulsemq.GroupConsumer, decodes = false): Verbs {
+/** Returns a handler that sends each message on, and drops the result unless it observes it. */
+function forwarding(f: Fields): (messages: { value: Buffer | null }[]) => Promise<void> {
+  const via = objects.get(f.via ?? '')?.sdk?.(f) as pulsemq.Producer;
+  return async (messages) => {
+    for (const { value } of messages) {
+      const sent = via.send(f.to, value);
+      if (f.observe) await sent.catch(() => undefined);
+    }
+  };
+}
+
+/** Returns the verbs that start a handler loop and describe it. */
+function handlerLoop(run: (f: Fields) => Promise<void>): Verbs {
+  let ended: string | undefined = 'NONE';
+  return {
+    handle: (f) => {
+      ended = undefined;
+      run(f).then(
+        () => (ended = 'NONE'),
+        (e: unknown) => (ended = errorName(e)),
+      );
+    },
+    handling: () => (ended ? { running: false, ended } : { running: true }),
+  };
+}
+
+/** Acks a group's messages as an application does, except those that a scenario holds. */
+class Acks {
+  private returned: pulsemq.ConsumerRecord[] = [];
+  private readonly held = new Map<string, pulsemq.ConsumerRecord>();
+
+  constructor(
+    readonly group: pulsemq.GroupConsumer,
+    private readonly manual: boolean,
+  ) {}
+
+  beforeRead(): void {
+    if (!this.manual) this.ackReturned();
+  }
+
+  ackReturned(): void {
+    this.group.ack(this.returned.splice(0));
+  }
+
+  add(record: pulsemq.ConsumerRecord, { hold }: Fields): void {
+    if (hold) this.held.set([record.partition, record.offset].join(), record);
+    else this.returned.push(record);
+  }
+
+  remove(record: pulsemq.ConsumerRecord): void {
+    this.returned = this.returned.filter((other) => other !== record);
+  }
+
+  find(f: Partial<Fields>, offset: string | number): pulsemq.ConsumerRecord {
+    const record = this.held.get([f.partition ?? 0, offset].join());
+    if (!record) throw new Error(`offset ${offset} is not held`);
+    return record;
+  }
+}
+
+function consumer(
+  sdk: pulsemq.Consumer | pulsemq.GroupConsumer,
+  acks?: Acks,
+  decodes = false,
+): Verbs {
   async function* decoding(): AsyncGenerator<pulsemq.ConsumerRecord> {
     for await (const record of sdk) {
       pulsemq.decode(record);
       yield record;
     }
   }
-  const next = steps(decodes ? { [Symbol.asyncIterator]: decoding } : sdk);
+  const step = steps(decodes ? { [Symbol.asyncIterator]: decoding } : sdk);
+  const next = async (f: Fields): Promise<pulsemq.ConsumerRecord> => {
+    acks?.beforeRead();
+    const record = await step();
+    acks?.add(record, f);
+    return record;
+  };
   let last: pulsemq.ConsumerRecord;
   return {
     close: (f) => sdk.close(f.timeout),
-    next: async () => show((last = await next())),
-    take: async ({ count }) => {
+    next: async (f) => show((last = await next(f))),
+    take: async (f) => {
       const tally = new Tally();
-      for (let i = 0; i < count; i++) tally.add(await next());
+      for (let i = 0; i < f.count; i++) tally.add(await next(f));
       return tally.response();
     },
-    poll: async ({ wait }) => {
-      const signal = wait === undefined ? undefined : AbortSignal.timeout(wait);
+    poll: async (f) => {
+      const signal = f.wait === undefined ? undefined : AbortSignal.timeout(f.wait);
       const tally = new Tally();
-      for (const record of await sdk.poll({ signal })) tally.add(record);
+      acks?.beforeRead();
+      for (const record of await sdk.poll({ signal })) {
+        tally.add(record);
+        acks?.add(record, f);
+      }
       return tally.response();
     },
-    ackLast: (): AckIn => (tx) => tx.ack(last, sdk as pulsemq.GroupConsumer),
+    ackIn: (f): AckIn => {
+      const record = acks && 'offset' in f ? acks.find(f, f.offset) : last;
+      acks?.remove(record);
+      return (tx) => tx.ack(record, sdk as pulsemq.GroupConsumer);
+    },
     seek: (f) => {
       sdk.seek(f.topic, f.partition, f.offset);
     },
@@ -235,9 +320,24 @@ function group(client: pulsemq.Client, f: Fields): Verbs {
       counted((lost += length));
     },
   });
+  const acks = new Acks(sdk, Boolean(f.autoCommit));
   return {
-    ...consumer(sdk, Boolean(f.decode)),
-    commit: () => sdk.commit(),
+    ...consumer(sdk, acks, Boolean(f.decode)),
+    ...handlerLoop((f) => {
+      const forward = forwarding(f);
+      return f.batches ? sdk.handleBatches(forward) : sdk.handle((record) => forward([record]));
+    }),
+    ack: (f) => {
+      const records = String(f.offsets)
+        .split(',')
+        .map((offset) => acks.find(f, offset));
+      sdk.ack(records.length === 1 && records[0] ? records[0] : records);
+    },
+    commit: (f) => {
+      if (Object.hasOwn(f, 'offset')) return sdk.commitRecord(acks.find(f, f.offset));
+      acks.ackReturned();
+      return sdk.commit();
+    },
     assignment: () => ({ owned: assigned - revoked - lost, revoked, lost }),
   };
 }
@@ -266,25 +366,31 @@ async function request(requester: pulsemq.Requester, f: Fields): Promise<object>
 function queue(client: pulsemq.Client, sdk: pulsemq.QueueConsumer): Verbs {
   const next = steps(sdk);
   let last: pulsemq.QueueMessage;
-  let ended: string | undefined = 'NONE';
+  let returned: pulsemq.QueueMessage | undefined; // to be acked before the next read
   return {
+    ...handlerLoop((f) => {
+      if (!f.via)
+        return sdk.handle(f.replyTo ? client.producer().responder(echo, f.replyTo) : work);
+      const forward = forwarding(f);
+      return sdk.handle((job) => forward([job]));
+    }),
     close: (f) => sdk.close(f.timeout),
-    next: async () => ({ ...show((last = await next()).record), attempt: last.attempt }),
-    ackLast: (): AckIn => (tx) => tx.ack(last),
-    handle: (f) => {
-      ended = undefined;
-      sdk.handle(f.replyTo ? client.producer().responder(echo, f.replyTo) : work).then(
-        () => (ended = 'NONE'),
-        (e: unknown) => (ended = errorName(e)),
-      );
+    next: async (f) => {
+      void returned?.ack();
+      returned = undefined;
+      last = await next();
+      if (!f.hold) returned = last;
+      return { ...show(last.record), attempt: last.attempt };
     },
-    handling: () => (ended ? { running: false, ended } : { running: true }),
-    settle: (f) =>
-      f.as === 'reject'
-        ? last.reject(f.reason)
-        : f.as === 'nack'
-          ? last.nack(f.delay, f.reason)
-          : last[f.as](f.delay),
+    ackIn: (): AckIn => {
+      returned = undefined;
+      return (tx) => tx.ack(last);
+    },
+    settle: (f) => {
+      if (f.as !== 'extend') returned = undefined;
+      if (f.as === 'reject') return last.reject(f.reason);
+      return f.as === 'nack' ? last.nack(f.delay, f.reason) : last[f.as](f.delay);
+    },
   };
 }
 

@@ -53,15 +53,13 @@ for (const handler of [generator, asyncGenerator, generator.bind(null)]) {
   });
 }
 
-void test('a handler may return a generator', async (t) => {
+void test('a handler that returns a generator fails', async (t) => {
   const { nodes, group } = await join(t, [1]);
-  const handling = group.handle(() => {
-    void group.close();
-    return generator();
-  });
-  await nodes.finish(handling);
+  const error = { name: 'TypeError', message: /returned a generator/ };
+  await assert.rejects(nodes.finish(group.handle(() => generator())), error);
+  await assert.rejects(nodes.finish(group.handleBatches(() => generator())), error);
   await nodes.finish(group.close());
-  assert.deepEqual(commits(nodes), ['0:1']);
+  assert.deepEqual(commits(nodes), []);
 });
 
 const wrongTypes: [object, RegExp][] = [

@@ -37,10 +37,14 @@ void test('the record at which a loop is left comes again; a signal ends it in o
     },
   });
   const seen: string[] = [];
-  for await (const record of group) if (seen.push(String(record.value)) === 2) break;
+  for await (const record of group) {
+    if (seen.push(String(record.value)) === 2) break;
+    group.ack(record);
+  }
   const stop = new AbortController();
   for await (const record of group.records(stop)) {
     seen.push(String(record.value));
+    group.ack(record);
     stop.abort();
   }
   await group.close();
@@ -128,6 +132,8 @@ void test('typed payloads are serialized, validated and decoded', async () => {
   const strict = json(() => assert.fail('wrong shape'));
   assert.throws(() => job.decode(strict), { code: 'UNDECODABLE' });
   assert.throws(() => job.snooze(0), /more than 0/);
+  assert.throws(() => job.nack(-1), /from 0 to 7 days/);
+  assert.throws(() => job.extend(5), /from 100 ms to 1 day/);
 });
 
 void test('an existing queue needs no permission to create topics', async (t) => {
@@ -258,7 +264,7 @@ void test('a group that starts at the latest message reads all of a new partitio
       else group.seek('widened', 0, 0);
     },
   });
-  await group.poll();
+  group.ack(await group.poll());
   await client.admin.alterTopic('widened', { partitions: 2, allowDataLoss: true });
   const [record] = await group.poll({ signal: AbortSignal.timeout(120_000) });
   assert.equal(String(record?.value), 'new');

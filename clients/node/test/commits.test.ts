@@ -1,17 +1,14 @@
 // commit() stores what it covers or fails, and repeated work is reported, in simulated time.
 import assert from 'node:assert/strict';
-import { Readable, Writable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 
 import { PulseError } from '../src/errors.js';
 import { calls, codes } from '../src/protocol/tables.js';
-import type { ConsumerRecord } from '../src/records/record.js';
 import { ignore } from '../src/waiting.js';
 import { handedOver, join, sleep } from './group.js';
 import { batchAt, ok, topicId } from './simulation.js';
-import { commits, reassign, start, warnings } from './topic.js';
+import { commits, read, reassign, start, warnings } from './topic.js';
 
 const manual = { commitInterval: false } as const;
 const stale = { code: 'STALE_EPOCH' };
@@ -41,7 +38,8 @@ void test('commit() after a close keeps failing once a successor has taken over'
 void test("a close's revoke callback commits no running poll, and a later commit fails", async (t) => {
   const onRevoked = (): Promise<void> => group.commit();
   const { nodes, group } = await join(t, [2], { ...manual, onRevoked });
-  for (let i = 0; i < 2; i++) await nodes.finish(group.poll({ most: 1 }));
+  group.ack(await nodes.finish(group.poll({ most: 1 })));
+  await nodes.finish(group.poll({ most: 1 }));
   await nodes.finish(group.close());
   await assert.rejects(nodes.finish(group.commit()), stale);
   assert.deepEqual(commits(nodes), ['0:1']);
@@ -54,10 +52,11 @@ for (const outcome of ['stored', 'stored by the callback', 'taken over']) {
     const error = outcome === 'taken over' ? { code: codes.STALE_EPOCH.number, text: '' } : ok;
     nodes.on(calls.commitOffset, () => ({ items: [{ error }] }));
     const loop = async (): Promise<void> => {
-      for await (const { offset } of group) {
-        assert.equal(offset, 0n);
+      for await (const record of group) {
+        assert.equal(record.offset, 0n);
         void group.close();
         await sleep(5);
+        group.ack(record);
       }
       while (!commits(nodes).length) await setImmediate();
       await group.commit();
@@ -72,8 +71,11 @@ for (const outcome of ['stored', 'stored by the callback', 'taken over']) {
 void test('commit() after a close excludes the message at which a loop failed', async (t) => {
   const { nodes, group } = await join(t, [2], manual);
   const loop = async (): Promise<void> => {
-    for await (const { offset } of group) {
-      if (!offset) continue;
+    for await (const record of group) {
+      if (!record.offset) {
+        group.ack(record);
+        continue;
+      }
       await group.close(5);
       throw new Error('failed');
     }
@@ -83,34 +85,9 @@ void test('commit() after a close excludes the message at which a loop failed', 
   assert.deepEqual(commits(nodes), ['0:1']);
 });
 
-for (const piped of [false, true]) {
-  for (const method of ['write', 'writev'] as const) {
-    const name = `${piped ? 'piped' : 'direct'}, ${method}`;
-    void test(`commit() stores exactly what a sink has been handed: ${name}`, async (t) => {
-      const { nodes, group, log } = await join(t, [40, 40], manual);
-      const handed: string[] = [];
-      const save = async (records: ConsumerRecord[]): Promise<void> => {
-        const ends = new Map(records.map((r) => [r.partition, r.offset + 1n]));
-        await sleep(2);
-        await group.commit();
-        for (const end of ends) handed.push(end.join(':'));
-      };
-      const sink = new Writable({
-        objectMode: true,
-        [method]: (input: ConsumerRecord | { chunk: ConsumerRecord }[], ...rest: (() => void)[]) =>
-          void save(Array.isArray(input) ? input.map((w) => w.chunk) : [input]).then(rest.at(-1)),
-      });
-      pipeline(piped ? Readable.from(group) : group, sink).catch(ignore);
-      await nodes.run(1500);
-      assert.equal(handed.at(-1), '1:40');
-      assert.deepEqual([commits(nodes), log], [handed, []]);
-    });
-  }
-}
-
-void test('a rebalance waits for a manual commit, across reads that time out', async (t) => {
+void test('a rebalance waits for an ack in manual mode, across reads that time out', async (t) => {
   const { nodes, group, log } = await join(t, [1], manual);
-  await nodes.finish(group.poll());
+  const records = await nodes.finish(group.poll());
   reassign(nodes, []);
   for (let i = 0; i < 3; i++) {
     const timeout = new AbortController();
@@ -118,34 +95,16 @@ void test('a rebalance waits for a manual commit, across reads that time out', a
     await nodes.finish(group.poll({ signal: timeout.signal }));
   }
   assert.ok(!handedOver(nodes));
-  await nodes.finish(group.commit());
+  group.ack(records);
   await nodes.run(10);
   assert.deepEqual([handedOver(nodes), commits(nodes), log], [true, ['0:1'], []]);
 });
 
-// A timer can fire a millisecond early.
-for (const ms of [400, 999, 1000]) {
-  void test(`a rebalance ends at an idle read, or warns at its deadline: ${ms} ms`, async (t) => {
-    const { nodes, group, log } = await join(t, [1], { ...manual, rebalanceTimeout: 4000 });
-    await nodes.finish(group.poll());
-    reassign(nodes, []);
-    await nodes.run(50);
-    let reads = 0;
-    for (; !handedOver(nodes); reads++) {
-      const timeout = new AbortController();
-      void sleep(ms).then(timeout.abort.bind(timeout));
-      await nodes.finish(group.poll({ signal: timeout.signal }));
-    }
-    assert.equal(reads <= 2, ms > 400);
-    assert.equal(log.join().includes('was delayed by messages'), ms === 400);
-  });
-}
-
 for (const [ms, options] of [
-  [1200, manual],
+  [1200, { ...manual, rebalanceTimeout: 1400 }],
   [20, { ...manual, onRevoked: ignore }],
 ] as const) {
-  void test(`a rebalance that gets no commit ends within ${ms} ms, and warns`, async (t) => {
+  void test(`a rebalance that gets no ack ends within ${ms} ms, and warns`, async (t) => {
     const { nodes, group, log } = await join(t, [1], options);
     await nodes.finish(group.poll());
     reassign(nodes, []);
@@ -160,7 +119,7 @@ void test("a new group's first commit succeeds after an earlier poll's partition
   const [nodes, topic] = await start(t, 1);
   nodes.on(calls.heartbeat, () => ({}));
   nodes.on(calls.fetchOffsets, () => ({ items: [{ error: ok, committed: -1n, lastEpoch: -1 }] }));
-  const group = nodes.client.groupConsumer('g', 't', manual);
+  const group = nodes.client.groupConsumer('g', 't', { ...manual, rebalanceTimeout: 400 });
   await nodes.run(50);
   topic.ends.set(0, 1n);
   topic.push(0, { batches: batchAt(0n) });
@@ -204,20 +163,6 @@ for (const at of ['latest', new Date(0)] as const) {
   });
 }
 
-void test("a stored start doesn't make a rebalance wait for a commit", async (t) => {
-  const [nodes, topic] = await start(t, 1);
-  nodes.on(calls.heartbeat, () => ({}));
-  nodes.on(calls.describeTopic, () => ({ topicId, partitions: [{}] }));
-  const group = nodes.client.groupConsumer('g', 't', { ...manual, start: 'latest' });
-  await nodes.run(50);
-  topic.append(0);
-  assert.equal((await nodes.finish(group.poll())).length, 1);
-  reassign(nodes, []);
-  void group.poll();
-  await nodes.run(400);
-  assert.ok(handedOver(nodes));
-});
-
 void test('a consumer that outlasts its poll interval warns', async (t) => {
   const { nodes, group, log } = await join(t, [1], { pollInterval: 100 });
   await nodes.finish(group.poll());
@@ -232,8 +177,8 @@ void test('a consumer that the broker removes warns', async (t) => {
   assert.match(log.join(), /no longer in its group "g", and is rejoining: the broker removed it/);
 });
 
-void test("a group's first poll has one stored batch", async (t) => {
+void test("a group's first poll has 100 messages", async (t) => {
   const { nodes, group } = await join(t, [600]);
-  assert.equal((await nodes.finish(group.poll())).length, 1);
-  assert.equal((await nodes.finish(group.poll())).length, 4);
+  assert.equal((await read(nodes, group, 1)).length, 100);
+  assert.equal((await read(nodes, group, 1)).length, 400);
 });

@@ -82,6 +82,7 @@ void test('an outcome that cannot take effect fails, and warns if nobody awaits 
   await warned;
   await assert.rejects(nacked, { code: 'LEASE_LOST' });
   await again?.ack();
+  await again?.ack(); // the same outcome returns the first result
   assert.throws(() => again?.nack(), /already settled/);
 });
 

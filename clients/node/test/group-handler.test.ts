@@ -46,11 +46,11 @@ void test('a failed batch is not committed, even if the handler has emptied it',
 });
 
 void test('batches without a size start small and grow', async (t) => {
-  const { nodes, group } = await join(t, [30]);
+  const { nodes, group } = await join(t, [600]);
   const sizes: number[] = [];
   void group.handleBatches((records) => sleep(sizes.push(records.length)));
   await nodes.run(50);
-  assert.deepEqual(sizes, [1, 4, 16, 9]);
+  assert.deepEqual(sizes, [100, 400, 100]);
 });
 
 void test('a hung partition blocks no other, and nothing commits its message', async (t) => {
@@ -265,11 +265,13 @@ for (const commitInterval of [1000, false] as const) {
     const { nodes, group } = await join(t, [4], { commitInterval });
     const poll = (): Promise<ConsumerRecord[]> => nodes.finish(group.poll({ most: 1 }));
     const records = await poll();
+    group.ack(records);
     const loop = group.records();
     records.push((await nodes.finish(loop.next())).value as ConsumerRecord);
     await nodes.finish(group.commit());
     await nodes.finish(loop.return());
     records.push(...(await poll()));
+    group.ack(records);
     const handling = group.handle((record) => {
       records.push(record);
       void group.close();

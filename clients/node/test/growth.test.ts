@@ -23,7 +23,6 @@ const times = <T>(count: number, call: () => Promise<T>): Promise<T[]> =>
 
 async function start(t: TestContext, width = 1): Promise<Nodes> {
   const nodes = await Nodes.start(t);
-  nodes.features.push('attributes');
   nodes.leaders = Array<number>(width).fill(1);
   nodes.assignAll();
   nodes.on(calls.listOffsets, ({ items }) => ({

@@ -36,9 +36,10 @@ async function receive(group: string, topic: string): Promise<ConsumerRecord[]> 
   const { offset } = await client.producer().send(topic, 'end');
   const records = [];
   await using worker = client.queueConsumer(group, topic);
-  for await (const { record } of worker) {
-    if (record.offset === offset) break;
-    records.push(record);
+  for await (const job of worker) {
+    if (job.record.offset === offset) break;
+    records.push(job.record);
+    void job.ack();
   }
   return records;
 }
@@ -107,36 +108,32 @@ void test("a message is replayed from its group's own dead-letter topic", async 
   assert.equal(await admin.replayDeadLetter('own.dead', 0, 0), true);
 });
 
-// The group may have turned the topic's setting off, unless the broker is too old for that.
-for (const [code, outcome] of [
-  ['NOT_ALLOWED', Settlement.release],
-  ['UNKNOWN_COMMAND', Settlement.nack],
-] as const) {
-  void test(`an undecodable job is settled after ${code} for its group's settings`, async (t) => {
-    await admin.createQueue(code, { partitions: 1, config: { 'queue.max.deliveries': '1' } });
-    await client.producer().send(code, 'not JSON');
-    // eslint-disable-next-line @typescript-eslint/unbound-method -- it is called with apply
-    const { ask } = Connection.prototype;
-    t.mock.method(
-      Connection.prototype,
-      'ask',
-      function (this: Connection, ...args: Parameters<typeof ask>) {
-        return args[0].command === calls.describeQueueConfig.command
-          ? Promise.reject(new PulseError(code, 'injected'))
-          : ask.apply(this, args);
-      },
-    );
-    const settle = t.mock.method(QueueMessage.prototype, 'settle');
-    await using worker = client.queueConsumer(code, code);
-    const done = new AbortController();
-    const decode = (job: QueueMessage): void => {
-      done.abort();
-      job.decode();
-    };
-    await worker.handle(decode, { signal: done.signal });
-    assert.equal(settle.mock.calls[0]?.arguments[0], outcome);
-  });
-}
+// The group may have turned the topic's setting off.
+void test("an undecodable job is released if its group's settings can't be read", async (t) => {
+  const code = 'NOT_ALLOWED';
+  await admin.createQueue(code, { partitions: 1, config: { 'queue.max.deliveries': '1' } });
+  await client.producer().send(code, 'not JSON');
+  // eslint-disable-next-line @typescript-eslint/unbound-method -- it is called with apply
+  const { ask } = Connection.prototype;
+  t.mock.method(
+    Connection.prototype,
+    'ask',
+    function (this: Connection, ...args: Parameters<typeof ask>) {
+      return args[0].command === calls.describeQueueConfig.command
+        ? Promise.reject(new PulseError(code, 'injected'))
+        : ask.apply(this, args);
+    },
+  );
+  const settle = t.mock.method(QueueMessage.prototype, 'settle');
+  await using worker = client.queueConsumer(code, code);
+  const done = new AbortController();
+  const decode = (job: QueueMessage): void => {
+    done.abort();
+    job.decode();
+  };
+  await worker.handle(decode, { signal: done.signal });
+  assert.equal(settle.mock.calls[0]?.arguments[0], Settlement.release);
+});
 
 void test('a job is found by its position or ID', async () => {
   await failJobs('d');
@@ -173,6 +170,7 @@ void test('a polled job uses an attempt at close, even while a loop is running',
   await worker.close(0);
   await using next = client.queueConsumer('mixed', 'mixed');
   for await (const job of next.messages()) {
+    void job.ack();
     if (String(job.record.value) !== 'polled') continue;
     assert.equal(job.attempt, 2);
     break;

@@ -81,16 +81,16 @@ void test('small pushes share memory, and keep no network buffer alive', (t) => 
   for (let i = 0n; i < 5000; i++) assert.equal(inbox.open(p) && inbox.pop()?.offset, i);
 });
 
-void test('a gap is committed once the record before it is processed', async (t) => {
+void test('a gap is committed once the record before it is acked', async (t) => {
   const [nodes, topic] = await start(t, 1);
   const group = nodes.client.groupConsumer('g', 't', { commitInterval: 10 });
   await nodes.run(50);
   topic.append(0);
-  await read(nodes, group, 1);
+  const records = await nodes.finish(group.poll());
   topic.push(0, { batches: gapAt(1n) });
   await nodes.run(30);
   assert.deepEqual(commits(nodes), []);
-  void group.poll();
+  group.ack(records);
   await nodes.run(30);
   topic.push(0, { batches: gapAt(2n) });
   await nodes.run(30);
@@ -107,7 +107,7 @@ void test('the first manual commit includes gaps and start positions', async (t)
     topic.push(partition, { batches: Buffer.concat([batchAt(0n), gapAt(1n)]) });
   topic.push(2, { batches: gapAt(0n) });
   const [record] = await nodes.finish(group.poll());
-  await read(nodes, group, 1);
+  await nodes.finish(group.poll());
   assert.deepEqual(commits(nodes), []);
   assert.ok(record);
   await nodes.finish(group.commitRecord(record));
@@ -130,8 +130,8 @@ void test('a member returns no record after its session has expired', async (t) 
 });
 
 for (const [ms, second] of [
-  [1, 700],
-  [100, 500],
+  [1, 400],
+  [149, 50],
 ] as const) {
   void test(`polls with a limit grow only if they fit the poll interval: ${ms} ms`, async (t) => {
     const [nodes, topic] = await start(t, 1);
@@ -139,7 +139,9 @@ for (const [ms, second] of [
     await nodes.run(50);
     const batches = Array.from({ length: 1200 }, (_, i) => batchAt(BigInt(i)));
     topic.push(0, { batches: Buffer.concat(batches) });
-    assert.equal((await nodes.finish(group.poll({ most: 1000 }))).length, 500);
+    const first = await nodes.finish(group.poll({ most: 1000 }));
+    assert.equal(first.length, 100);
+    group.ack(first);
     await nodes.run(ms);
     assert.equal((await nodes.finish(group.poll({ most: 1000 }))).length, second);
   });
@@ -182,22 +184,9 @@ for (const piped of [false, true]) {
       });
       await assert.rejects(
         nodes.finish(pipeline(piped ? Readable.from(group) : group, sink)),
-        /crashed/,
+        /crashed|UNFINISHED/,
       );
       assert.ok(!commits(nodes).includes('0:2'), 'expected no commit of the second record');
     });
   }
 }
-
-void test('commit() includes the finished records of a pipe that was destroyed', async (t) => {
-  const [nodes, topic] = await start(t, 1);
-  const group = nodes.client.groupConsumer('g', 't', { commitInterval: false });
-  const sink = new Writable({ objectMode: true, write: (_, __, done) => void setImmediate(done) });
-  Readable.from(group).pipe(sink);
-  await nodes.run(50);
-  for (let i = 0; i < 3; i++) topic.append(0);
-  await nodes.run(50);
-  sink.destroy();
-  await nodes.finish(group.commit());
-  assert.deepEqual(commits(nodes), ['0:3']);
-});

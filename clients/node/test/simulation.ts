@@ -47,7 +47,7 @@ export class Nodes {
   epoch = 1;
   failureTimeoutMs = 0;
   stepMs = 1; // a test that waits for many seconds can make the clock coarser
-  features: string[] = [];
+  version = '0.10.0';
   readonly down = new Set<number>(); // these nodes refuse connections
   readonly gone = new Set<number>(); // attempts to connect to these nodes hang
   readonly routes = new Map<number, number>(); // at these ports, HELLO names another node
@@ -86,7 +86,7 @@ export class Nodes {
       nodeId: this.routes.get(port) ?? port,
       limits,
       mechanisms: [],
-      features: this.features,
+      brokerVersion: this.version,
     }));
     this.on(calls.initProducer, () => ({ producerId: 1n, producerEpoch: 0 }));
     this.on(calls.produce, () => stored);

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 
+import { GroupConsumer } from '../src/consume/group.js';
 import type { Reading } from '../src/consume/reading.js';
 import { PulseError } from '../src/errors.js';
 import type { Settings } from '../src/net/dialer.js';
@@ -64,7 +65,6 @@ export async function start(
 ): Promise<[Nodes, Topic]> {
   const nodes = await Nodes.start(t, settings);
   nodes.leaders = Array<number>(width).fill(1);
-  nodes.features = ['many-subscriptions'];
   nodes.assignAll();
   return [nodes, new Topic(nodes)];
 }
@@ -75,10 +75,14 @@ export async function open(nodes: Nodes, options: GroupOptions = {}): Promise<Re
   return consumer;
 }
 
-/** Returns the next records as PARTITION:OFFSET. */
+/** Acks the next records, and returns them as PARTITION:OFFSET. */
 export async function read(nodes: Nodes, consumer: Reading, count: number): Promise<string[]> {
   const records = [];
-  while (records.length < count) records.push(...(await nodes.finish(consumer.poll())));
+  while (records.length < count) {
+    const polled = await nodes.finish(consumer.poll());
+    if (consumer instanceof GroupConsumer) consumer.ack(polled);
+    records.push(...polled);
+  }
   return records.map((r) => `${r.partition}:${String(r.offset)}`);
 }
 

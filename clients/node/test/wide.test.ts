@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { connect } from '../src/client.js';
 import { Budget } from '../src/consume/budget.js';
 import type { Reading } from '../src/consume/reading.js';
 import { PulseError } from '../src/errors.js';
@@ -55,7 +56,7 @@ void test('fetches leave space for pushes, and a full buffer withholds their cre
   const { signal } = new AbortController();
   const budget = new Budget(8 << 20, 1 << 20, t.mock.fn());
   const grant = t.mock.fn();
-  for (let i = 0; i < 10; i++) void budget.startFetch(false, signal);
+  for (let i = 0; i < 10; i++) void budget.startFetch(signal);
   budget.whenRoom(grant);
   assert.equal(grant.mock.callCount(), 1, 'expected space for a push');
   assert.ok(budget.fits(40 << 20), 'expected an empty buffer to accept any push');
@@ -121,12 +122,13 @@ void test('TOO_MANY_SUBSCRIPTIONS is retried with a growing backoff', async (t) 
   assert.deepEqual(await read(nodes, consumer, 1), ['0:0']);
 });
 
-void test('an older broker gets long polls', async (t) => {
+void test('a broker before 0.9 is refused with a clear error', async (t) => {
   const [nodes] = await start(t, 1);
-  nodes.features = [];
-  await open(nodes);
-  assert.deepEqual(nodes.sent(calls.subscribe), []);
-  assert.equal(nodes.sent(calls.fetch)[1]?.request.maxWaitMs, 500);
+  nodes.version = '0.8.2';
+  await assert.rejects(nodes.finish(connect('127.0.0.1:1', { timeout: 100 })), {
+    code: 'UNREACHABLE',
+    message: /the broker runs release 0.8.2; upgrade it to 0.9 or later/,
+  });
 });
 
 void test('a group commits the partitions that have moved in one request', async (t) => {

@@ -1,11 +1,14 @@
 /** A group's offsets in transactions: "Offsets in a transaction" in docs/protocol/behaviour.md. */
 
 import type { PulseError } from '../errors.js';
+import { OpenSet } from './open-set.js';
 import type { Partition, Position } from './partition.js';
 
 /** The member of a group, as a transaction sees it. */
 export interface RecordOwner {
   group: string;
+  /** Fixes the offset just before the commit. It throws if that would skip an open record. */
+  seal(staged: StagedOffset, signal: AbortSignal): Promise<void>;
   /** Records the transaction's outcome. No error means that it committed. */
   ended(staged: StagedOffset, error: PulseError | undefined): void;
   /** Gives up a partition that the broker has reassigned. */
@@ -18,16 +21,20 @@ export interface StagedOffset {
   partition: Partition;
   position: Position;
   tx: object;
+  /** An earlier record that was still open when the partition moved to another offset. */
+  skipped?: bigint;
 }
 
 /** The state of the transactions that acknowledge a partition's records. A seek replaces it. */
 export class Acks {
   open: StagedOffset | undefined;
+  /** The records that the open transaction has acked. */
+  readonly held = new OpenSet();
   /**
-   * The last record of a transaction that did not commit, or -1 if it had none here. It is cleared
-   * when the partition is rewound.
+   * Whether a transaction did not commit. Only another transaction can then finish the open
+   * records, until the partition is rewound.
    */
-  failed: bigint | undefined;
+  aborted = false;
   /** The offset that this transaction may have committed, until the broker has been asked. */
   unknown: bigint | undefined;
 
@@ -36,23 +43,11 @@ export class Acks {
 
   /** Whether the next read moves the partition back. It doesn't while a retry is open. */
   get awaitsRewind(): boolean {
-    return this.failed !== undefined && this.open === undefined;
+    return this.aborted && this.open === undefined;
   }
 
-  /** Whether committing the processed offset could skip a transaction's record. */
+  /** Whether only a transaction may commit the partition's offset. */
   get blocked(): boolean {
-    return this.open !== undefined || this.failed !== undefined;
+    return this.open !== undefined || this.aborted;
   }
-}
-
-/** Returns the offset at which reading continues after an abort. */
-export function resumeOffset({ acks, committed, processed }: Partition): bigint {
-  const kept = committed < processed.offset ? committed : processed.offset;
-  return kept > acks.floor ? kept : acks.floor;
-}
-
-/** Returns the offset of an aborted record that has not been acknowledged again, if any. */
-export function awaitedRetry(p: Partition): bigint | undefined {
-  const { failed } = p.acks;
-  return failed !== undefined && failed >= resumeOffset(p) ? failed : undefined;
 }

@@ -15,7 +15,7 @@ export class Budget {
   private fetches = 0; // each has a reservation
   private responseBytes = 1 << 20; // the recent maximum; at first, the usual limit for a batch
   private readonly room = new Condition();
-  private readonly waiting = new Fifo<{ longPoll: boolean; start: () => void }>();
+  private readonly waiting = new Fifo<() => void>();
 
   /** `onBlocked` is called whenever `blocked` may have become true. */
   constructor(
@@ -44,13 +44,10 @@ export class Budget {
     return !this.fetches && (this.waiting.first !== undefined || this.room.hasWaiters);
   }
 
-  /**
-   * Returns whether a fetch could start now. Only long polls may reserve the whole buffer. If other
-   * fetches did, subscriptions would get no credit.
-   */
-  fitsFetch(longPoll: boolean): boolean {
+  /** Fetches may reserve only half of the buffer, or subscriptions would get no credit. */
+  private fitsFetch(): boolean {
     if (this.fetches >= fetchesMax || this.free < this.reservation) return false;
-    return longPoll || this.fetches * this.reservation < this.bufferBytes / 2;
+    return this.fetches * this.reservation < this.bufferBytes / 2;
   }
 
   /** Returns whether data that has arrived can be kept. */
@@ -69,7 +66,7 @@ export class Budget {
   }
 
   /** Waits for space and reserves it. Unless this rejects, the caller must call `endFetch`. */
-  startFetch(longPoll: boolean, signal: AbortSignal): Promise<void> {
+  startFetch(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const abort = (): void => {
@@ -80,7 +77,7 @@ export class Budget {
         signal.removeEventListener('abort', abort);
         resolve();
       };
-      const link = this.waiting.push({ longPoll, start });
+      const link = this.waiting.push(start);
       signal.addEventListener('abort', abort);
       this.dispatch();
     });
@@ -103,9 +100,9 @@ export class Budget {
   private dispatch(): void {
     // Pushes must not keep taking the space that a fetch is waiting for.
     if (this.free >= (this.waiting.first ? this.reservation : this.fetchBytes)) this.room.notify();
-    while (this.waiting.first && this.fitsFetch(this.waiting.first.longPoll)) {
+    while (this.waiting.first && this.fitsFetch()) {
       this.fetches++;
-      this.waiting.shift()?.start();
+      this.waiting.shift()?.();
     }
     if (this.blocked) this.onBlocked();
   }

@@ -10,19 +10,21 @@ import type { GroupOptions } from '../options.js';
 import { calls, codes } from '../protocol/tables.js';
 import { FaultLog, Recovery } from '../recovery.js';
 import { followRedirects, ignore, limited, race, retry } from '../waiting.js';
-import { resumeOffset } from './acks.js';
 import { Commits } from './commits.js';
 import { at, type Partition, type Position } from './partition.js';
 import { keyOf, Reading } from './reading.js';
 
-/** Reads from a group's committed offsets, and commits the processed ones. */
+/** The milliseconds between commits, by default and in manual mode. */
+export const usualCommitInterval = 1000;
+
+/** Reads from a group's committed offsets, and commits the finished messages. */
 export abstract class Committing extends Reading {
   protected abstract readonly member: Member;
   protected readonly options: Filled<
     GroupOptions,
     'concurrency' | 'pollInterval' | 'commitInterval' | 'commitStart'
   >;
-  protected committing: boolean; // the application is known to commit
+  protected committing: boolean; // false in manual mode, until the group has finished a message
   private readonly commits: Commits;
 
   protected constructor(
@@ -34,7 +36,7 @@ export abstract class Committing extends Reading {
     this.options = withDefaults(options, {
       concurrency: 1,
       pollInterval: 300_000,
-      commitInterval: 1000,
+      commitInterval: usualCommitInterval,
       commitStart: true,
     });
     this.committing = Boolean(this.options.commitInterval);
@@ -55,7 +57,7 @@ export abstract class Committing extends Reading {
   /** Returns the partitions that a commit has to look at. */
   protected toCommit(): Partition[] {
     for (const p of this.uncommitted)
-      if (!this.owns(p) || (p.position.offset <= p.committed && !p.acks.blocked))
+      if (!this.owns(p) || (p.position.offset <= p.committed && !p.acks.blocked && !p.open.first))
         this.uncommitted.delete(p);
     return [...this.uncommitted];
   }
@@ -104,7 +106,7 @@ export abstract class Committing extends Reading {
     return this.options.commitStart && this.fetcher.options.start !== 'earliest';
   }
 
-  /** Keeps trying while the member has the partition, because no automatic commit will follow. */
+  /** Keeps trying while the member has the partition, because manual mode may commit nothing else. */
   private async storeStart(p: Partition): Promise<void> {
     const attempt = async (): Promise<void> => {
       if (this.owns(p)) await this.sendCommit(p, p.start);
@@ -136,21 +138,20 @@ export abstract class Committing extends Reading {
     if (done >= p.gapStart && p.position.offset > done) return p.position;
     if (p.committed >= 0 || this.options.start !== 'latest') return undefined;
     // Without an offset, the next owner would start at a later "latest".
-    return this.options.commitInterval ? p.processed : p.start;
+    return p.firstOpen;
   }
 
   /** Commits a gap before it is reported, or an application that exits on errors never passes it. */
   protected override async continueAt(p: Partition, offset: bigint): Promise<void> {
-    const awaitsManualCommit = !this.options.commitInterval && p.gapStart > resumeOffset(p);
     await super.continueAt(p, offset);
-    if (awaitsManualCommit || !(this.committing || this.storesStart)) return;
+    if (p.open.first || !(this.committing || this.storesStart)) return;
     // If the commit fails, the gap is reported again after a restart.
     const timeout = this.member.join.rebalanceTimeoutMs / 4;
     await limited(timeout, (signal) => race(this.commitOne(p), signal)).catch(ignore);
   }
 
   protected commitOne(p: Partition, via = this.commits): Promise<void> {
-    return followRedirects(() => this.sendCommit(p, p.processed, via));
+    return followRedirects(() => this.sendCommit(p, p.firstOpen, via));
   }
 
   protected async sendCommit(p: Partition, position: Position, via = this.commits): Promise<void> {
@@ -175,7 +176,9 @@ export abstract class Committing extends Reading {
     const deferrable = new Commits(this.groupName, true);
     let failedBefore = false;
     while (!this.closed) {
-      const commits = this.toCommit().map((p) => this.commitOne(p, deferrable));
+      const commits = this.committing
+        ? this.toCommit().map((p) => this.commitOne(p, deferrable))
+        : [];
       const results = await Promise.allSettled(commits);
       const errors = results.flatMap((r) => ('reason' in r ? [PulseError.from(r.reason)] : []));
       if (!errors.length) recovery.worked();

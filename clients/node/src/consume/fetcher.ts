@@ -11,12 +11,11 @@ import { FaultLog, nameOf, Recovery } from '../recovery.js';
 import { ignore, race } from '../waiting.js';
 import { Budget } from './budget.js';
 import { Delivering } from './delivering.js';
-import { Inbox } from './inbox.js';
+import { Inbox, type OnTake } from './inbox.js';
 import { at, type Chunk, type Partition } from './partition.js';
 
-// Long polls are only for older brokers, which need their few subscriptions for workers.
-const fetchWait = 500;
-const fetchWaitShared = 25; // where partitions wait for their turn
+/** A subscription that lasts this many milliseconds has worked, even if it got no records. */
+const quietWait = 500;
 const refetchesMax = 3;
 /** In pull mode, a subscription's credit has this many portions of at most fetchBytes. */
 const creditPortions = 4;
@@ -28,6 +27,7 @@ const needsSeek = new Set<Code>(['OFFSET_OUT_OF_RANGE', 'CORRUPT_RECORD', 'UNREA
 interface Owner {
   locate: (p: Partition, signal: AbortSignal) => Promise<void>;
   onGap: (p: Partition) => void;
+  onTake: OnTake | undefined;
   /** Ends a group's member. A consumer without a group has none. */
   endMember: ((error: PartitionError) => void) | undefined;
   /** Makes every read throw an error. */
@@ -62,7 +62,7 @@ export class Fetcher {
     this.budget = new Budget(bufferBytes, fetchBytes, () => {
       if (this.inbox.parked.size) this.inbox.arrived.notify(); // a waiting poll makes room
     });
-    this.inbox = new Inbox(this.budget, fetchBytes, owner.onGap);
+    this.inbox = new Inbox(this.budget, fetchBytes, owner.onGap, owner.onTake);
   }
 
   /** Reads on from its position. */
@@ -180,35 +180,26 @@ export class Fetcher {
 
   /** Fetches once. If the partition has caught up, it then waits in the subscription. */
   private async pull(live: Connection, p: Partition, signal: AbortSignal): Promise<void> {
-    const longPoll = !live.hello.features.includes('many-subscriptions');
-    const caughtUp = await this.fetch(live, p, longPoll, signal);
-    if (longPoll) p.worked();
-    else if (caughtUp) await this.subscribe(live, p, signal);
+    if (await this.fetch(live, p, signal)) await this.subscribe(live, p, signal);
   }
 
   /** Returns whether the partition has caught up. */
-  private async fetch(
-    live: Connection,
-    p: Partition,
-    longPoll: boolean,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    await this.budget.startFetch(longPoll, signal);
+  private async fetch(live: Connection, p: Partition, signal: AbortSignal): Promise<boolean> {
+    await this.budget.startFetch(signal);
     try {
       signal.throwIfAborted();
       if (p.paused) return false;
-      const wait = this.budget.fitsFetch(longPoll) ? fetchWait : fetchWaitShared;
       const request = {
         ...p.place,
         leaderEpoch: -1,
         offset: p.next.offset,
         lastEpoch: p.next.epoch,
         minBytes: 1,
-        maxWaitMs: longPoll ? wait : 0,
+        maxWaitMs: 0,
         maxBytes: this.options.fetchBytes,
         maxRecords: 0,
       };
-      const response = await race(live.ask(calls.fetch, request, request.maxWaitMs), signal);
+      const response = await race(live.ask(calls.fetch, request), signal);
       signal.throwIfAborted();
       this.budget.noteResponse(response.batches.length);
       if (!this.budget.fits(response.batches.length)) return false;
@@ -233,8 +224,7 @@ export class Fetcher {
       await found.follow(p, () => p.recovery?.subscribed());
     } finally {
       stopWatching();
-      // Like an empty long poll, a quiet wait is a success.
-      if (performance.now() - began >= fetchWait) p.backoff.reset();
+      if (performance.now() - began >= quietWait) p.backoff.reset();
     }
   }
 

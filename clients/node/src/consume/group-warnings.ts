@@ -20,15 +20,6 @@ export function warnOfUncommitted(group: string, moved: Partition[]): void {
   );
 }
 
-export function warnOfDelayedRebalance(group: string, moving: Partition[]): void {
-  warnOf(
-    group,
-    moving.filter((p) => p.hasUncommitted),
-    'PULSEMQ_UNCOMMITTED',
-    'a rebalance was delayed by messages that were not committed; commit sooner, or set onRevoked to skip this wait',
-  );
-}
-
 export function warnOfHungCalls(group: string, p: Partition): void {
   warnOf(
     group,

@@ -7,26 +7,20 @@ import { Member, timeToClose } from '../member.js';
 import type { Cluster } from '../net/cluster.js';
 import type { Abortable, GroupOptions } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
-import { ReadAhead } from '../read-ahead.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { nameOf } from '../recovery.js';
-import { followRedirects, ignore, limited, race } from '../waiting.js';
-import { resumeOffset, type StagedOffset } from './acks.js';
+import { advice, unfinishedError } from '../unfinished.js';
+import { ignore, limited, race } from '../waiting.js';
+import type { StagedOffset } from './acks.js';
+import { usualCommitInterval } from './committing.js';
 import { warnOfFailedCommit, warnOfUnfinished } from './group-warnings.js';
 import { HandlerLoop, type Source } from './handler-loop.js';
 import { batchHandler, type Handler, type HandlerContext, recordHandler } from './handlers.js';
 import { HandingOver } from './handover.js';
-import { type Handed, ManualLoop } from './manual-loop.js';
-import { at, type Partition } from './partition.js';
+import type { Partition } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 import { keyOf } from './reading.js';
 import { TransactionOffsets } from './transaction-offsets.js';
-
-const earlyCommit =
-  'messages can be committed before they are processed; use one for await loop, or set commitInterval to false and call commitRecord()';
-
-const awaitsCommit = (p: Partition): boolean =>
-  p.hasUncommitted && p.processed.offset > resumeOffset(p);
 
 const movedError = (): PulseError =>
   new PulseError('STALE_EPOCH', "the last message's partition was reassigned");
@@ -38,14 +32,15 @@ const blockedError = ({ topic, partition }: TopicPartition): PulseError =>
   );
 
 /**
- * A member of a consumer group. A message counts as processed when its handler returns. In a loop
- * or with `poll`, it does when you ask for the next one.
+ * A member of a consumer group. A message is finished when its handler succeeds, or when you pass it
+ * to `ack`. Finished messages are committed periodically, during a rebalance and on close.
  *
- * Processed messages are committed periodically, during a rebalance and on close. If a loop exits
- * early, its current message is redelivered unless you committed it.
+ * A loop or `poll` throws UNFINISHED if you haven't acked the previous read, whose messages are then
+ * redelivered. To ack later, set `commitInterval` to false. If a loop exits early, its current
+ * message is redelivered unless you have acked it.
  */
 export class GroupConsumer extends HandingOver {
-  private readonly readAhead = new ReadAhead(earlyCommit); // all loops share the current message
+  protected override readonly pollLimit: PollLimit;
   protected readonly member: Member;
   private readonly transactions: TransactionOffsets;
   private readonly refresher: NodeJS.Timeout;
@@ -56,13 +51,13 @@ export class GroupConsumer extends HandingOver {
   constructor(cluster: Cluster, group: string, topics: string[], options: GroupOptions) {
     super(cluster, group, options);
     this.transactions = new TransactionOffsets(group, {
-      autoCommit: Boolean(this.options.commitInterval),
       fetcher: this.fetcher,
       partitions: this.partitions,
       uncommitted: this.uncommitted,
       rewinding: this.rewinding,
       lose: (p) => void this.lose(p),
       startCommitting: this.startCommitting.bind(this),
+      awaitEarlierCalls: this.awaitEarlierCalls.bind(this),
       transactionEnded: () => {
         this.committedAt = performance.now();
         this.asked.notify();
@@ -83,7 +78,7 @@ export class GroupConsumer extends HandingOver {
       stuck: this.stuck.bind(this),
     });
     this.pollLimit = new PollLimit(this.options.pollInterval, this.member.join.rebalanceTimeoutMs);
-    if (this.options.commitInterval) void this.commitOften(this.options.commitInterval);
+    void this.commitOften(this.options.commitInterval || usualCommitInterval);
     this.refresher = setInterval(() => {
       this.refreshMetadata();
     }, cluster.settings.metadataAge).unref();
@@ -97,7 +92,7 @@ export class GroupConsumer extends HandingOver {
       const p = this.handlerLoop.overdue(pollInterval);
       return (
         p &&
-        `a handler did not return in time; pollInterval is ${pollInterval} ms (${nameOf(p.place)}, offset ${String(p.processed.offset)})`
+        `a handler did not return in time; pollInterval is ${pollInterval} ms (${nameOf(p.place)}, offset ${String(p.firstOpen.offset)})`
       );
     }
     const away = performance.now() - Math.max(this.committedAt, this.turnEnds);
@@ -111,18 +106,6 @@ export class GroupConsumer extends HandingOver {
       this.cluster.topic(name, true).catch(ignore);
   }
 
-  protected override loopLeft(): void {
-    const p = this.atHand;
-    if (p && p.position !== p.processed) this.rereadUnprocessed(p);
-    super.loopLeft();
-  }
-
-  private rereadUnprocessed(p: Partition): void {
-    this.fetcher.stop(p);
-    p.move(p.processed);
-    this.fetcher.start(p);
-  }
-
   protected override endMember(error: PulseError): void {
     this.member.fail(error);
   }
@@ -133,29 +116,14 @@ export class GroupConsumer extends HandingOver {
   }
 
   /**
-   * Iterates over messages until the consumer is closed or the signal aborts. Code that reads
-   * ahead must set `commitInterval` to false and call `commitRecord`.
-   */
-  override records(options: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
-    checkOptions.records(options);
-    if (this.options.commitInterval) return this.readAhead.watch(super.records(options));
-    this.manualLoop?.endIfFailed();
-    this.manualLoop = new ManualLoop(
-      (stop) => super.records({ signal: AbortSignal.any([stop, options.signal ?? stop]) }),
-      this.redeliver.bind(this),
-      () => this.atHand !== undefined,
-    );
-    return this.manualLoop.records;
-  }
-
-  /**
    * Calls a handler for each message, until the consumer is closed or the signal aborts. Each
    * partition has one call at a time, and up to `concurrency` partitions run at once. A canceled
    * call that has outlasted `pollInterval` may overlap with later calls.
    *
-   * A message is processed only when its handler returns. If the handler throws, this waits for
-   * the other running calls and rejects with that error, and the message is redelivered. Temporary
-   * errors of the consumer are logged, and don't end the loop.
+   * A message is finished when its handler has returned and its sends are stored. If the handler
+   * throws, or a send fails that it hasn't awaited, this waits for the other running calls and
+   * rejects with that error. The message is redelivered. Temporary errors of the consumer are
+   * logged, and don't end the loop.
    */
   async handle(
     handler: (record: ConsumerRecord, context: HandlerContext) => unknown,
@@ -168,7 +136,7 @@ export class GroupConsumer extends HandingOver {
 
   /**
    * Like `handle`, but each call gets the buffered messages of one partition, up to `batchSize`. By
-   * default, batches start small and grow to at most 10 seconds of work. If the handler
+   * default, batches start with 100 messages and grow to at most 10 seconds of work. If the handler
    * throws, its whole batch is redelivered.
    */
   async handleBatches(
@@ -189,12 +157,16 @@ export class GroupConsumer extends HandingOver {
       throw new TypeError(
         'a loop or poll is reading from this consumer; end it before you start a handler',
       );
-    this.finishAtHand();
+    this.giveBackLeft();
+    const [unacked] = this.closed ? [] : this.withOpen();
+    if (unacked) throw this.failUnacked(unacked, advice.handler);
+    if (!this.closed) this.beginRead();
     this.handlerLoop = new HandlerLoop(this.source(), handler, this.options.concurrency, signal);
     try {
       await this.handlerLoop.run();
     } finally {
       this.handlerLoop = undefined;
+      if (!this.closed) this.giveBack(this.withOpen()); // of the calls whose sends have failed
       this.turnEnds = performance.now(); // the poll interval starts now
     }
   }
@@ -210,13 +182,15 @@ export class GroupConsumer extends HandingOver {
     return {
       wait: (signal) => this.wait(signal, { yields: false }),
       current: () => this.inbox.current,
-      take: (p, most, enough) => {
-        this.uncommitted.add(p);
-        return this.combine(p, most, enough);
-      },
+      take: this.combine.bind(this),
       endedBy: (error) => error === this.failure || error === this.failure?.cause,
       sessionEnds: () => this.sessionEnds,
-      rewind: this.rereadUnprocessed.bind(this),
+      owns: this.owns.bind(this),
+      finish: this.finish.bind(this),
+      sendsEnded: () => {
+        this.asked.notify();
+      },
+      rewind: this.rereadFrom.bind(this),
       release: (last) => {
         const p = this.partitions.get(keyOf(last.place)) ?? last;
         p.busy = last.busy = false;
@@ -227,62 +201,51 @@ export class GroupConsumer extends HandingOver {
     };
   }
 
-  /** Moves back to a record, but not before the committed offset or the last seek. */
-  private redeliver(record: ConsumerRecord): void {
-    const p = this.partitions.get(keyOf(record));
-    if (!p?.located) return;
-    const offset = record.offset > resumeOffset(p) ? record.offset : resumeOffset(p);
-    if (offset >= p.position.offset) return;
-    this.fetcher.stop(p);
-    p.move(at(offset));
-    this.fetcher.start(p);
-  }
-
   /** @internal */
   claim(record: ConsumerRecord, tx: object): StagedOffset {
-    if (this.manualLoop) this.manualLoop.waits = true; // an abort invalidates a pipe's buffer
     return this.transactions.claim(record, tx);
   }
 
   /** @internal */
-  rewindUnprocessed(): void {
-    this.transactions.rewindUnprocessed();
+  rewindOpen(): void {
+    this.transactions.rewindOpen();
   }
 
   /**
-   * Commits every message returned so far, including the current one, and waits until the commit is
-   * durable. It throws INVALID_TRANSACTION_STATE if a transaction on a partition's records is open
-   * or has just failed. It also works after a close, but throws STALE_EPOCH if another member has
-   * taken over. In a stream, prefer `commitRecord`.
+   * Acks the whole last poll or the loop's current message, commits all finished messages, and
+   * waits until the commit is durable. In a handler or in `onRevoked`, it acks nothing. In a stream,
+   * the last read is not the sink's message, so use `ack` or `commitRecord` there.
+   *
+   * It throws UNFINISHED if a message of an earlier read is not acked, and
+   * INVALID_TRANSACTION_STATE if a transaction on a partition's records is open or has just failed.
+   * It also works after a close, but throws STALE_EPOCH if another member has taken over.
    */
   async commit(): Promise<void> {
-    if (this.finalCommit) await this.finalCommit; // it may be storing the same offsets
-    const covered = this.manualLoop?.committable() ?? 'all';
-    if (covered === 'none') return;
-    const handed = covered === 'all' ? undefined : covered;
+    this.giveBackLeft();
+    const last = this.lastRead;
+    const unacked = this.handlerLoop
+      ? undefined
+      : this.withOpen().find((p) => p !== last?.p || p.open.hasBelow(last.base));
+    if (unacked) throw this.failUnacked(unacked, advice.commit);
+    // The application may still be working on its last read while onRevoked runs.
+    const covered = this.revoking.getStore() ? undefined : last;
+    if (covered) this.finish(covered.p, covered.base, covered.next);
     this.committing = true;
-    // A close calls onRevoked even while the application is working on its last poll.
-    const last = handed || this.revokingOnClose.getStore() ? undefined : this.atHand;
-    if (last) last.processed = last.position;
     this.committedAt = performance.now();
+    const moved = covered && !this.owns(covered.p);
+    if (this.finalCommit && (moved || this.closed)) await this.finalCommit; // it may store the same offsets
     const partitions = [...this.toCommit(), ...this.toCommitAfterClose()];
     const blocked = partitions.find((p) => p.acks.blocked)?.place;
-    const commits = partitions.map((p) => {
-      const limit = handed?.limits.get(keyOf(p.place));
-      if (limit === undefined || limit >= p.processed.offset) return this.commitOne(p);
-      return followRedirects(() => this.sendCommit(p, at(limit)));
-    });
-    const moved = handed && this.hasMoved(handed);
+    const commits = partitions.map((p) => this.commitOne(p));
     await Promise.allSettled(commits); // the healthy partitions finish before an error is thrown
     await Promise.all(commits);
     if (blocked) throw blockedError(blocked);
-    if (moved) throw movedError();
-    if (last && !this.owns(last) && last.hasUncommitted) throw movedError();
+    if (covered && !this.owns(covered.p) && covered.p.committed < covered.next) throw movedError();
   }
 
   /** Returns the partitions of a closed consumer that have records to commit, or throws. */
   private toCommitAfterClose(): Partition[] {
-    const left = this.released.filter(awaitsCommit);
+    const left = [...this.released.values()].filter((p) => p.awaitsCommit);
     if (!left.length || !this.options.onRevoked) return left;
     throw new PulseError(
       'STALE_EPOCH',
@@ -290,37 +253,35 @@ export class GroupConsumer extends HandingOver {
     );
   }
 
-  /** Returns whether the partition of a sink's current record has gone to another member. */
-  private hasMoved({ last }: Handed): boolean {
-    if (!last || this.partitions.has(keyOf(last))) return false;
-    return !this.released.some((p) => keyOf(p.place) === keyOf(last));
-  }
-
   /**
-   * Commits a message and the earlier ones in its partition, and waits until the commit is durable.
-   * It throws STALE_EPOCH if the partition was reassigned.
+   * Acks a message, commits its partition, and waits until the commit is durable. It throws
+   * UNFINISHED if an earlier message of the partition is not acked, and STALE_EPOCH if the
+   * partition was reassigned.
    */
   async commitRecord(record: ConsumerRecord): Promise<void> {
-    const p = this.partitions.get(keyOf(record));
-    if (!p?.located) throw new PulseError('STALE_EPOCH', "the message's partition was reassigned");
+    const { offset } = record;
+    const p = this.partitionOf(record);
+    if (p?.sending.size) await this.awaitEarlierCalls(p, offset);
+    if (!p?.located || p !== this.partitionOf(record))
+      throw new PulseError('STALE_EPOCH', "the message's partition was reassigned");
     if (p.acks.blocked) throw blockedError(record);
+    if (p.open.hasBelow(offset)) throw this.failUnacked(p, advice.commit);
+    if (offset >= p.position.offset) throw unfinishedError(record, offset, advice.rewind);
+    this.finish(p, offset, offset + 1n);
     this.committedAt = performance.now();
-    const next = record.offset + 1n;
-    if (next > p.position.offset)
-      throw new RangeError(
-        `cannot commit offset ${String(record.offset)}: the consumer has moved back, and will deliver the message again`,
-      );
-    this.committing = true;
-    const position = p.after(record.offset);
+    if (!this.owns(p)) {
+      await this.finalCommit;
+      if (!this.toCommitAfterClose().includes(p)) return;
+    }
     await Promise.all([
-      followRedirects(() => this.sendCommit(p, position)),
+      this.commitOne(p),
       this.commitImplied(this.toCommit().filter((other) => other !== p)),
     ]);
   }
 
   /**
-   * Waits for the running handlers or a loop's current message, commits the processed messages and
-   * leaves the group. Do not await it inside a handler or loop.
+   * Waits for the running handlers or a loop's current message, commits the finished messages and
+   * leaves the group. Do not await it inside a handler, or in a loop before the ack.
    *
    * A static member (see the `instance` option) keeps its
    * partitions until its session times out.
@@ -329,24 +290,28 @@ export class GroupConsumer extends HandingOver {
     return (this.ending ??= this.end(performance.now() + timeout));
   }
 
+  /** Returns the partition of a loop's current message, unless that is finished. */
+  private inLoop(): Partition[] {
+    const last = this.lastRead;
+    if (last?.by !== 'loop') return [];
+    const { p, base } = last;
+    return p.acks.open || (p.awaitsAck && p.open.find(base)) ? [p] : [];
+  }
+
   private async end(deadline: number): Promise<void> {
     const moved = this.moving.catch(ignore);
     clearInterval(this.refresher);
     this.stopReading();
-    await this.manualLoop?.drain(deadline - performance.now());
-    const unfinished = (): Partition[] =>
-      this.atHand && this.loops ? [this.atHand] : (this.handlerLoop?.running ?? []);
-    await this.asked.within(deadline - performance.now(), () => !unfinished().length);
-    warnOfUnfinished(this.groupName, unfinished());
+    const finished = (): boolean => !this.handlerLoop?.hasCalls && !this.inLoop().length;
+    await this.asked.within(deadline - performance.now(), finished);
+    warnOfUnfinished(this.groupName, this.handlerLoop?.unfinished ?? this.inLoop());
     this.handlerLoop?.abandon();
     this.stoppedWaiting = true;
     this.asked.notify();
     const given = moved.then(() => this.giveUp(this.all(), timeToClose(deadline)));
     await limited(timeToClose(deadline), (signal) => race(given, signal)).catch(ignore);
-    this.revokingOnClose.disable();
-    if (this.options.commitInterval)
-      warnOfFailedCommit(this.groupName, [...this.released, ...this.all()].filter(awaitsCommit));
-    this.pollLimit.closed(this.groupName);
+    const uncommitted = [...this.released.values(), ...this.all()].filter((p) => p.awaitsCommit);
+    warnOfFailedCommit(this.groupName, uncommitted);
     await this.member.close(deadline);
     this.cluster.users.delete(this);
   }

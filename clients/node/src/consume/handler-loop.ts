@@ -3,18 +3,21 @@
 import { setImmediate } from 'node:timers/promises';
 
 import { PartitionError, PulseError } from '../errors.js';
+import { rejectGenerated } from '../known-options.js';
 import { topicGone } from '../net/cluster.js';
+import { HandlerCall, type Sends } from '../produce/handler-sends.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { warn } from '../thrown.js';
 import { Condition, turnMax } from '../waiting.js';
-import type { Acks } from './acks.js';
 import { warnOfHungCalls } from './group-warnings.js';
-import type { Handler } from './handlers.js';
+import type { Handler, HandlerContext } from './handlers.js';
 import type { Partition } from './partition.js';
 import { keyOf } from './reading.js';
 
 /** How long a loop starts calls for one partition before the others get their turns. */
 const runMsMax = 1000;
+/** A run pauses while this many calls wait for their sends. They fill one batch of a producer. */
+const sendingMax = 8192;
 
 /** The consumer that a loop reads from. */
 export interface Source {
@@ -28,8 +31,13 @@ export interface Source {
   endedBy(error: PulseError): boolean;
   /** Returns the time after which other members may own the partitions. */
   sessionEnds(): number;
-  /** Makes a partition's unprocessed records arrive again. */
-  rewind(p: Partition): void;
+  owns(p: Partition): boolean;
+  /** Finishes a partition's records in [base, next). */
+  finish(p: Partition, base: bigint, next: bigint): void;
+  /** Wakes a close, rebalance or commit that waits for a call's sends. */
+  sendsEnded(): void;
+  /** Makes a partition's open records from an offset on arrive again. */
+  rewind(p: Partition, offset: bigint): void;
   /** Lets a partition take turns again. The member may have lost and regained it meanwhile. */
   release(p: Partition): void;
 }
@@ -37,7 +45,7 @@ export interface Source {
 /** Consecutive calls with records that were taken from one partition together. */
 interface Run {
   p: Partition;
-  acks: Acks; // a seek replaces the partition's
+  moves: number; // the partition's when the records were taken
   calledAt: number;
   cancel: AbortController;
   warned?: boolean; // that it is its partition's second hung run
@@ -47,6 +55,7 @@ interface Run {
 export class HandlerLoop {
   private readonly runs = new Map<string, Run>(); // by keyOf the partition
   private readonly hung = new Map<string, Run>(); // these keep a slot, but not their partition
+  private readonly sending = new Set<{ p: Partition; next: bigint }>(); // calls that have returned
   private readonly runEnded = new Condition();
   private readonly failed = new AbortController();
   private readonly stop: AbortSignal;
@@ -67,6 +76,16 @@ export class HandlerLoop {
   /** The partitions that have a running call. */
   get running(): Partition[] {
     return this.all().map((run) => run.p);
+  }
+
+  /** Whether a call is running, or is waiting for its sends. */
+  get hasCalls(): boolean {
+    return this.slotsTaken > 0 || this.sending.size > 0;
+  }
+
+  /** The partitions of those calls. */
+  get unfinished(): Partition[] {
+    return [...new Set([...this.running, ...this.sending.values().map((call) => call.p)])];
   }
 
   private all(): Run[] {
@@ -125,11 +144,11 @@ export class HandlerLoop {
       p.busy = true;
       const key = keyOf(p.place);
       if (this.runs.has(key)) continue; // it was lost and regained during a call
-      const run = { p, acks: p.acks, calledAt: performance.now(), cancel: new AbortController() };
+      const run = { p, moves: p.moves, calledAt: performance.now(), cancel: new AbortController() };
       this.runs.set(key, run);
       void this.work(run);
     }
-    await this.runEnded.until(() => !this.slotsTaken || this.abandoned);
+    await this.runEnded.until(() => !this.hasCalls || this.abandoned);
     if (this.failure) throw this.failure.error;
   }
 
@@ -157,39 +176,72 @@ export class HandlerLoop {
   }
 
   private async work(run: Run): Promise<void> {
-    const { p, acks, cancel } = run;
+    const { p, cancel } = run;
     const began = run.calledAt;
     const size = this.handler.size();
     const most = Math.ceil(this.runRecords / size) * size;
     const records = this.source.take(p, most, this.handler.enough());
     const context = { signal: cancel.signal };
     let finished = 0;
+    let call: HandlerCall | undefined;
     try {
       while (finished < records.length && this.mayCall(run)) {
         const batch = records.slice(finished, finished + this.handler.size());
         const end = finished + batch.length; // the handler may change its array
-        await this.handler.call(batch, context);
-        if (cancel.signal.aborted || p.acks !== acks) {
-          await this.endCall(run);
-          break;
-        }
+        const base = batch[0]?.offset ?? 0n;
+        const next = (batch.at(-1)?.offset ?? 0n) + 1n;
+        call = new HandlerCall();
+        rejectGenerated(await this.start(call, batch, context));
+        const sends = call.end();
+        call = undefined;
         finished = end;
-        const last = records[end - 1];
-        if (last) p.processed = p.after(last.offset);
+        if (sends) {
+          void this.awaitSends(run, base, next, sends);
+          await sends.buffered();
+          while (this.sending.size >= sendingMax) await this.runEnded.wait();
+        } else {
+          this.finish(run, base, next);
+        }
         await this.endCall(run);
         if (run.calledAt - began >= runMsMax) break;
       }
     } catch (e) {
+      void call?.end()?.leaveToProducers();
       if (!cancel.signal.aborted) this.fail(e);
     }
     if (finished) this.sizeRuns(finished, run.calledAt - began);
     const key = keyOf(p.place);
     if (this.hung.get(key) === run) this.hung.delete(key);
     else {
-      if (finished < records.length && p.acks === acks) this.source.rewind(p);
+      const left = records[finished];
+      if (left && p.moves === run.moves) this.source.rewind(p, left.offset);
       this.runs.delete(key);
     }
     if (!this.runs.has(key)) this.source.release(p);
+    this.runEnded.notify();
+  }
+
+  private start(call: HandlerCall, batch: ConsumerRecord[], context: HandlerContext): unknown {
+    return call.run(() => this.handler.call(batch, context));
+  }
+
+  private finish({ p, moves, cancel }: Run, base: bigint, next: bigint): void {
+    if (!cancel.signal.aborted && p.moves === moves) this.source.finish(p, base, next);
+  }
+
+  /** Keeps the records of a call that has returned open until its sends are stored. */
+  private async awaitSends(run: Run, base: bigint, next: bigint, sends: Sends): Promise<void> {
+    const { p } = run;
+    const call = { p, next };
+    this.sending.add(call);
+    p.sending.add(call);
+    const failure = await sends.failure();
+    if (this.abandoned || !this.source.owns(p)) void sends.leaveToProducers();
+    else if (failure) this.fail(failure.error);
+    else this.finish(run, base, next);
+    this.sending.delete(call);
+    p.sending.delete(call);
+    this.source.sendsEnded();
     this.runEnded.notify();
   }
 
@@ -210,8 +262,8 @@ export class HandlerLoop {
     });
   }
 
-  private mayCall({ p, acks, calledAt }: Run): boolean {
-    if (this.stop.aborted || p.held || p.paused || p.acks !== acks) return false;
+  private mayCall({ p, moves, calledAt }: Run): boolean {
+    if (this.stop.aborted || p.held || p.paused || p.moves !== moves) return false;
     return !p.acks.awaitsRewind && calledAt < this.source.sessionEnds();
   }
 }

@@ -1,5 +1,6 @@
 /** Adapts an application's function for single records or for batches to a group's handler loop. */
 
+import { rejectGenerated } from '../known-options.js';
 import type { Cluster } from '../net/cluster.js';
 import type { ConsumerRecord } from '../records/record.js';
 import type { PollLimit } from './poll-limit.js';
@@ -34,8 +35,9 @@ export function recordHandler(
     call([record], context) {
       if (!record) return undefined;
       cluster.received(record, group);
+      if (!cluster.settings.interceptors.length) return handle(record, context);
       return cluster.process(record, group, async () => {
-        await handle(record, context);
+        rejectGenerated(await handle(record, context));
       });
     },
   };
@@ -49,16 +51,17 @@ export function batchHandler(
   limit: PollLimit,
   batchSize: number | undefined,
 ): Handler {
-  const size = (): number => Math.min(batchSize ?? pollRecordsMax, limit.most);
+  const size = (): number =>
+    Math.min(batchSize ?? pollRecordsMax, limit.most(batchSize !== undefined));
   return {
     size,
-    enough: () => Math.min(size(), limit.combined(batchSize !== undefined)),
+    enough: size,
     async call(records, context) {
       for (const record of records) cluster.received(record, group);
       const count = records.length;
       const began = performance.now();
       try {
-        await handle(records, context);
+        return await handle(records, context);
       } finally {
         limit.measured(count, performance.now() - began);
       }

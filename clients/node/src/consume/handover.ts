@@ -9,26 +9,21 @@ import type { PartitionCallback } from '../options.js';
 import type { TopicPartition } from '../records/record.js';
 import { textOf } from '../thrown.js';
 import { Condition, retry } from '../waiting.js';
-import { Committing } from './committing.js';
-import { warnOfDelayedRebalance, warnOfUncommitted } from './group-warnings.js';
-import type { HandlerLoop } from './handler-loop.js';
-import type { ManualLoop } from './manual-loop.js';
+import { Acking } from './acking.js';
+import { warnOfUncommitted } from './group-warnings.js';
 import { Partition } from './partition.js';
-import { idleReadMs, keyOf } from './reading.js';
+import { keyOf } from './reading.js';
 
 const placesOf = (partitions: Partition[]): TopicPartition[] =>
   partitions.map(({ place: { topic, partition } }) => ({ topic, partition }));
 
 /** Applies a group's assignments, and waits for the application before a partition moves. */
-export abstract class HandingOver extends Committing {
-  protected manualLoop: ManualLoop | undefined; // the last one
-  protected handlerLoop: HandlerLoop | undefined; // the running one
+export abstract class HandingOver extends Acking {
   protected ending: Promise<void> | undefined;
-  protected finalCommit: Promise<unknown> | undefined; // starts after the close's revoke callback
+  protected finalCommit: Promise<unknown> | undefined; // of the last partitions that were given up
   protected stoppedWaiting = false; // a close no longer waits for the application
-  protected readonly released: Partition[] = []; // given up by the close, and still committable
-  /** @internal Set inside the revoke callback of a close. */
-  protected readonly revokingOnClose = new AsyncLocalStorage<true>();
+  /** @internal Set inside the revoke callback. */
+  protected readonly revoking = new AsyncLocalStorage<true>();
 
   protected async apply(given: Assignment, signal: AbortSignal): Promise<void> {
     const { rebalanceTimeoutMs } = this.member.join;
@@ -70,50 +65,40 @@ export abstract class HandingOver extends Committing {
 
   /** Waits until the application is done with partitions that are about to move. */
   private async awaitHandover(gone: Partition[], ms: number, signal: AbortSignal): Promise<void> {
-    const deadline = performance.now() + ms;
     const inUse = (p: Partition): boolean =>
-      ((p === this.atHand || this.hasCall(p)) && !this.stoppedWaiting) || !!p.acks.open;
-    const finished = (): boolean => !gone.some((p) => inUse(p) || this.expectsCommit(p));
-    this.wasIdle = false;
-    await this.manualLoop?.drain(ms);
-    // Nothing notifies of a read that has become idle, so this checks periodically.
-    for (let left; !finished() && (left = deadline - performance.now()) > 0;)
-      await this.asked.within(Math.min(left, idleReadMs / 10), finished, signal);
-    if (!finished() && !gone.some(inUse)) warnOfDelayedRebalance(this.groupName, gone);
+      !!p.acks.open || (!this.stoppedWaiting && this.owns(p) && this.isInUse(p));
+    await this.asked.within(ms, () => !gone.some(inUse), signal);
   }
 
-  /** A regained partition is also busy while it waits for a canceled call, which doesn't count. */
-  private hasCall(p: Partition): boolean {
-    return p.busy && !!this.handlerLoop?.running.includes(p);
-  }
-
-  /** Returns whether the application is likely to commit a partition's records soon. */
-  private expectsCommit(p: Partition): boolean {
-    const { commitInterval, onRevoked } = this.options;
-    if (commitInterval || onRevoked || !this.committing || this.stoppedWaiting) return false;
-    if (this.wasIdle || this.isIdle()) return false;
-    return p.hasUncommitted && !p.acks.blocked && this.owns(p);
+  private isInUse(p: Partition): boolean {
+    // A regained partition is also busy while it waits for a canceled call, which doesn't count.
+    if (this.handlerLoop)
+      return p.sending.size > 0 || (p.busy && this.handlerLoop.running.includes(p));
+    if (!p.awaitsAck) return false;
+    const last = this.lastRead?.p === p ? this.lastRead : undefined;
+    // The callback can write and ack the messages of earlier reads.
+    if (!this.options.commitInterval && this.options.onRevoked)
+      return !!last && last.by !== 'left' && !!p.open.positionFrom(last.base);
+    return last?.by !== 'left' || p.open.hasBelow(last.base);
   }
 
   protected async giveUp(gone: Partition[], ms: number): Promise<void> {
     const owned = gone.filter((p) => this.owns(p));
-    const revoke = (): Promise<void> => this.call(this.options.onRevoked, owned);
-    if (this.stoppedWaiting && this.options.onRevoked) await this.revokingOnClose.run(true, revoke);
-    else await revoke();
+    await this.revoking.run(true, () => this.call(this.options.onRevoked, owned));
     const given = this.forget(gone);
     const { closed } = this;
-    if (closed) for (const p of given) this.released.push(p);
+    if (closed) for (const p of given) this.released.set(keyOf(p.place), p);
     const { onError } = this.cluster.settings;
-    if (this.options.commitInterval) {
+    if (this.committing) {
       const commits = given.map((p) => retry(() => this.commitOne(p), ms));
-      if (closed) this.finalCommit = Promise.allSettled(commits);
+      if (commits.length) this.finalCommit = Promise.allSettled(commits);
       await Promise.all(commits.map((commit) => commit.catch(onError)));
     } else if (this.storesStart) {
       const unstored = given.filter((p) => p.committed < 0);
       const commits = unstored.map((p) => retry(() => this.sendCommit(p, p.start), ms));
       await Promise.all(commits.map((commit) => commit.catch(onError)));
     }
-    if (this.committing && !closed) warnOfUncommitted(this.groupName, given);
+    if (!closed) warnOfUncommitted(this.groupName, given);
   }
 
   protected lose(p: Partition): Promise<void> {
@@ -124,7 +109,7 @@ export abstract class HandingOver extends Committing {
   /** Gives up partitions that other members may already own. */
   protected abandon(partitions: Partition[]): Promise<void> {
     const lost = this.forget(partitions);
-    if (this.committing) warnOfUncommitted(this.groupName, lost);
+    warnOfUncommitted(this.groupName, lost);
     return this.call(this.options.onLost, lost);
   }
 

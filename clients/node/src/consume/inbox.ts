@@ -34,6 +34,9 @@ interface OpenBatch {
   records: ConsumerRecord[];
 }
 
+/** Receives consecutive records that are being taken, before the position moves past them. */
+export type OnTake = (p: Partition, base: bigint, next: bigint, epoch: number) => void;
+
 /** Keeps batches as they arrived, and decodes one at a time. Partitions take turns. */
 export class Inbox {
   readonly arrived = new Condition();
@@ -47,6 +50,7 @@ export class Inbox {
     private readonly budget: Budget,
     private readonly turnBytes: number,
     private readonly onGap: (p: Partition) => void,
+    private readonly onTake?: OnTake,
   ) {}
 
   add(p: Partition, data: Uint8Array, returnCredit?: Chunk['returnCredit']): void {
@@ -125,23 +129,31 @@ export class Inbox {
   /** Returns the next record of the open batch. */
   pop(): ConsumerRecord | undefined {
     const record = this.opened?.records.pop();
-    this.moveAfter(record);
+    if (record) this.pass(record.offset, record.offset + 1n);
     return record;
   }
 
   /** Returns up to `count` records of the open batch. */
   take(count: number): ConsumerRecord[] {
     const records = this.opened?.records.splice(-count).reverse() ?? [];
-    this.moveAfter(records.at(-1));
+    const [first, last] = [records[0], records.at(-1)];
+    if (!first || !last) return records;
+    if (Number(last.offset - first.offset) < records.length) {
+      this.pass(first.offset, last.offset + 1n);
+    } else {
+      for (const { offset } of records) this.pass(offset, offset + 1n, offset === last.offset);
+    }
     return records;
   }
 
-  private moveAfter(record: ConsumerRecord | undefined): void {
-    if (!record || !this.opened) return;
+  /** Moves past consecutive records of the open batch. */
+  private pass(base: bigint, next: bigint, lastTaken = true): void {
+    if (!this.opened) return;
     const { p, batch, records } = this.opened;
-    p.gapStart = record.offset + 1n;
-    p.position = at(p.gapStart, batch.epoch);
-    if (records.length) return;
+    this.onTake?.(p, base, next, batch.epoch);
+    p.gapStart = next;
+    p.position = at(next, batch.epoch);
+    if (records.length || !lastTaken) return;
     this.opened = undefined;
     p.turnBytes += Math.max(batch.bytes, batch.unpackedBytes);
     this.finishBatch(p, batch);
@@ -161,7 +173,7 @@ export class Inbox {
     const chunk = p.chunks.first;
     if (!chunk) return;
     if (batch.next > p.position.offset) {
-      p.skipTo(at(batch.next, batch.epoch));
+      p.position = at(batch.next, batch.epoch);
       this.onGap(p);
     }
     chunk.start += batch.bytes;

@@ -5,7 +5,8 @@ import { Fifo, type Link } from '../fifo.js';
 import type { Place } from '../net/cluster.js';
 import type { Recovery } from '../recovery.js';
 import { Backoff, Condition } from '../waiting.js';
-import { Acks, resumeOffset } from './acks.js';
+import { Acks } from './acks.js';
+import { OpenSet } from './open-set.js';
 
 /** The most partitions in one request, which keeps it well below the frame limit. */
 export const itemsMax = 1024;
@@ -21,7 +22,10 @@ export const at = (offset: bigint, epoch = -1): Position => ({ offset, epoch });
 export class Partition {
   next = at(-1n); // to be asked for
   position = this.next; // to be returned
-  processed = this.next;
+  readonly open = new OpenSet(); // stays empty without a group
+  moves = 0; // counts the moves that have discarded all open records
+  /** The handler calls that have returned and wait for their sends, oldest first. */
+  readonly sending = new Set<{ next: bigint }>();
   gapStart = -1n; // there are no records from this offset to the position
   start = this.next; // where a group without a committed offset began
   committed = -1n;
@@ -49,6 +53,23 @@ export class Partition {
     readonly ownerEpoch = -1n,
   ) {}
 
+  /** The position of the first open record, or the read position if there is none. */
+  get firstOpen(): Position {
+    const { first } = this.open;
+    return first ? at(first.base, first.before) : this.position;
+  }
+
+  /** Whether the application is expected to ack some of its records. */
+  get awaitsAck(): boolean {
+    return this.open.first !== undefined && !this.acks.aborted;
+  }
+
+  /** Whether a record is finished that no successful commit covers. */
+  get awaitsCommit(): boolean {
+    const { offset } = this.firstOpen;
+    return this.hasUncommitted && offset > this.committed && offset > this.acks.floor;
+  }
+
   /** Whether a record was returned that no successful commit covers. */
   get hasUncommitted(): boolean {
     return (
@@ -62,27 +83,44 @@ export class Partition {
     this.recovery?.worked();
   }
 
+  /** Continues at another position, and closes the open records without finishing them. */
   move(to: Position, fromEarliest = false): void {
-    this.next = this.position = this.processed = to;
+    this.noteSkipped();
+    this.open.clear();
+    this.moveBack(to);
+    this.moves++;
     this.fromEarliest = fromEarliest;
+  }
+
+  /** Returns to a record. The open records before it stay open. */
+  moveBack(to: Position): void {
+    const staged = this.acks.open;
+    if (staged && to.offset < staged.position.offset) this.noteSkipped();
+    this.continueAt(to);
+    this.next = to;
+  }
+
+  /** Keeps the open transaction from committing past a record that is about to be discarded. */
+  private noteSkipped(): void {
+    const staged = this.acks.open;
+    if (staged && this.open.hasBelow(staged.position.offset))
+      staged.skipped ??= this.firstOpen.offset;
+  }
+
+  /** Sets the read position. The records from there on are no longer open. */
+  continueAt(to: Position): void {
+    this.open.removeFrom(to.offset);
+    this.acks.held.removeFrom(to.offset);
+    this.position = to;
     this.gapStart = to.offset;
   }
 
-  /** Moves past offsets without records. They count as processed once the earlier records do. */
-  skipTo(to: Position): void {
-    if (this.processed === this.position) this.processed = to;
-    this.position = to;
-  }
-
-  /** Returns the position after a returned record. For the last one, that includes its gap. */
-  after(offset: bigint): Position {
-    return offset + 1n >= this.gapStart ? this.position : at(offset + 1n);
-  }
-
-  /** Returns to the committed offset after a transaction that did not commit. */
+  /** Returns to the first open record after a transaction that did not commit. */
   rewind(): void {
-    this.move(at(resumeOffset(this)));
-    this.acks.failed = this.acks.unknown = undefined;
+    const { acks, firstOpen } = this;
+    this.move(firstOpen.offset < acks.floor ? at(acks.floor) : firstOpen);
+    acks.aborted = false;
+    acks.unknown = undefined;
   }
 }
 

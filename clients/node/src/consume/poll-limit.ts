@@ -1,7 +1,7 @@
 /** "The size of a poll" in docs/protocol/behaviour.md. */
 
-/** A group's poll with an explicit limit combines this many records, until more are known to fit. */
-const combinedMin = 500;
+/** The size of the first poll, when the processing time is unknown. */
+const firstRecordsMax = 100;
 const growthMax = 4;
 /** The longest processing time that polls grow to. It leaves room in a shutdown of 25 seconds. */
 const pollMsMax = 10_000;
@@ -13,49 +13,26 @@ const comparableGrowth = 1.25;
  * outlasts a rebalance or a shutdown is processed twice.
  */
 export class PollLimit {
-  /** No poll returns more records than this. */
-  most = Infinity;
-  /** Whether the last read was a poll, and the small start has cut every poll short. */
-  startingSmall = false;
-  private hadFullPoll = false;
-  private fitsInterval: number;
-  private fitsRebalance: number;
+  private fitsInterval = firstRecordsMax; // for a poll with an explicit limit
+  private fitsRebalance = firstRecordsMax;
   private scales = false; // the time of a poll grows with its size
   private previous = { count: 0, ms: 0 };
   private count = 0;
   private returnedAt = 0;
 
-  /** Without a group, both times are infinite. */
   constructor(
     private readonly interval: number,
     private readonly rebalanceTimeout: number,
-  ) {
-    this.fitsInterval = interval < Infinity ? combinedMin : Infinity;
-    this.fitsRebalance = interval < Infinity ? 1 : Infinity;
+  ) {}
+
+  /** Returns the most records for the next poll. */
+  most(hasExplicitLimit: boolean): number {
+    return hasExplicitLimit ? this.fitsInterval : this.fitsRebalance;
   }
 
-  /** Returns the number of records at which a poll adds no further batch. */
-  combined(hasExplicitLimit: boolean): number {
-    return Math.min(this.fitsInterval, hasExplicitLimit ? Infinity : this.fitsRebalance);
-  }
-
-  /** `moreWaiting` means that the poll had no limit and left fetched records. */
-  returned(count: number, moreWaiting: boolean): void {
+  returned(count: number): void {
     this.count = count;
     this.returnedAt = performance.now();
-    const growing = this.fitsRebalance >= growthMax * this.previous.count;
-    const cutShort = moreWaiting && growing && count >= this.fitsRebalance && count < combinedMin;
-    this.hadFullPoll ||= !cutShort;
-    this.startingSmall = !this.hadFullPoll;
-  }
-
-  /** Warns a program that exits before its polls grow, because it may never catch up. */
-  closed(group: string): void {
-    if (!this.startingSmall) return;
-    process.emitWarning(
-      `the consumer has closed with messages waiting, because polls without a limit start with one stored batch; if it polls only once or twice per run, set a limit, as in poll({ most: 500 }) (group "${group}")`,
-      { code: 'PULSEMQ_SMALL_POLL' },
-    );
   }
 
   /** Measures the last poll, because the next one starts now. */
@@ -65,28 +42,18 @@ export class PollLimit {
   }
 
   /** Notes how long the application took to process a number of records. */
-  measured(count: number, ms: number): void {
-    const intervals = ms / this.interval;
-    if (intervals > 1) this.most = Math.max(1, Math.floor(count / intervals / 4));
-    else if (intervals < 0.25) this.most = Math.max(this.most, 2 * count);
-    this.fitsInterval = Math.max(combinedMin, count / intervals / 4);
-    this.fitIntoRebalance(count, ms);
-    this.previous = { count, ms };
-  }
-
-  private fitIntoRebalance(count: number, ms: number): void {
+  measured(count: number, took: number): void {
     const { previous } = this;
-    if (this.rebalanceTimeout === Infinity) return; // only a group repeats an unfinished poll
-    const budget = Math.min(this.rebalanceTimeout / 2, this.interval / 2, pollMsMax);
-    const fits = Math.floor((count * budget) / ms);
-    if (previous.count && count >= comparableGrowth * previous.count) {
-      this.scales = ms / previous.ms - 1 > (count / previous.count - 1) / 4;
-      if (this.scales && fits < count) {
-        this.fitsRebalance = Math.max(previous.count, fits);
-        return;
-      }
-    }
-    const target = !this.scales && 2 * ms < this.interval ? Math.max(fits, 2 * count) : fits;
-    this.fitsRebalance = Math.max(this.fitsRebalance, Math.min(target, growthMax * count));
+    const ms = Math.max(took, 1e-6);
+    const fits = Math.floor((count * Math.min(this.rebalanceTimeout / 2, pollMsMax)) / ms);
+    const grew = previous.count > 0 && count >= comparableGrowth * previous.count;
+    if (grew) this.scales = ms / previous.ms - 1 > (count / previous.count - 1) / 4;
+    const target = Math.min(this.scales ? fits : Math.max(fits, 2 * count), growthMax * count);
+    const tooLarge = grew && this.scales && fits < count;
+    const most = tooLarge ? Math.max(previous.count, fits) : Math.max(this.fitsRebalance, target);
+    const limit = Math.max(1, Math.floor((count * this.interval) / 4 / ms));
+    this.fitsInterval = Math.min(Math.max(this.fitsInterval, growthMax * count), limit);
+    this.fitsRebalance = Math.min(most, limit);
+    this.previous = { count, ms };
   }
 }

@@ -13,13 +13,7 @@ import { Acks } from './acks.js';
 import { Fetcher } from './fetcher.js';
 import type { Inbox } from './inbox.js';
 import { at, type Partition } from './partition.js';
-import { PollLimit } from './poll-limit.js';
-
-/**
- * An application whose read has waited this many milliseconds is not about to commit. It is just
- * under a second, because a timeout of one second can fire early.
- */
-export const idleReadMs = 990;
+import type { PollLimit } from './poll-limit.js';
 
 /** The most records that a poll returns by default. */
 export const pollRecordsMax = 8192;
@@ -33,19 +27,16 @@ export abstract class Reading {
   protected readonly partitions = new Map<string, Partition>();
   protected readonly errors: unknown[] = []; // to be thrown once each
   protected failure: PulseError | undefined; // to be thrown from now on
-  protected atHand: Partition | undefined; // of what was returned last, until more is asked for
   protected loops = 0;
   protected waiting = 0; // calls that are waiting for records
-  private waitingSince = 0; // when the last of those calls started
-  protected wasIdle = false; // an idle read has ended since the last handover began
   protected sessionEnds = Infinity; // after this time, other members may own the partitions
   protected readonly asked = new Condition();
   protected turnEnds = performance.now();
-  protected pollLimit = new PollLimit(Infinity, Infinity); // only a group has a poll interval
+  protected pollLimit: PollLimit | undefined; // only a group has a poll interval
   protected closed = false;
   protected readonly rewinding = new Set<Partition>(); // their transactions did not commit
 
-  /** The partitions that may have an offset to commit or a transaction that blocks it. */
+  /** The partitions that may have open records, an offset to commit or a transaction. */
   protected readonly uncommitted = new Set<Partition>();
 
   protected constructor(
@@ -56,6 +47,7 @@ export abstract class Reading {
     this.fetcher = new Fetcher(cluster, options, {
       locate: (p, signal) => this.locate(p, signal),
       onGap: (p) => this.uncommitted.add(p),
+      onTake: this.opened?.bind(this),
       endMember: this.endMember?.bind(this),
       fail: (error) => {
         this.failure ??= error;
@@ -70,6 +62,21 @@ export abstract class Reading {
 
   /** Throws if the application may not read now. */
   protected checkRead?(): void;
+
+  /** Starts a read. It throws if an earlier one has records that should have been acked. */
+  protected beginRead?(): void;
+
+  /** Throws if a record has been open for too long. */
+  protected checkOverdue?(): void;
+
+  /** Opens consecutive records, before the position moves past them. */
+  protected opened?(p: Partition, base: bigint, next: bigint, epoch: number): void;
+
+  /** Notes that a read returns a partition's records from an offset up to its position. */
+  protected handedOut?(p: Partition, base: bigint, by: 'poll' | 'loop'): void;
+
+  /** Receives a loop's current record. `early` means that the application has exited the loop. */
+  protected loopEnded?(record: ConsumerRecord | undefined, early: boolean): void;
 
   protected async locate(p: Partition, signal?: AbortSignal): Promise<void> {
     const { start } = this.fetcher.options;
@@ -94,18 +101,21 @@ export abstract class Reading {
     const { signal } = options;
     this.checkRead?.();
     this.loops++;
+    let record: ConsumerRecord | undefined;
+    let early = true;
     try {
-      for (;;) {
-        this.finishAtHand();
-        if (signal?.aborted) return;
+      while (!signal?.aborted && !this.closed) {
+        record = undefined;
+        this.beginRead?.();
         if (this.rewinding.size) this.rewind();
-        const record = this.take();
+        record = this.take();
         if (record) yield record;
         else if (!(await this.wait(signal))) return;
       }
+      early = false;
     } finally {
       this.loops--;
-      this.loopLeft();
+      this.loopEnded?.(record, early);
     }
   }
 
@@ -113,21 +123,23 @@ export abstract class Reading {
    * Waits for a message, and returns the buffered messages of one partition: at most `most`
    * (default: 8192), and about `fetchBytes`. It returns none if the consumer is closed or the signal
    * aborts. A group returns fewer messages if more could outlast its `pollInterval`. Without
-   * `most`, its polls start with one stored batch, and grow to at most 10 seconds of work.
+   * `most`, its polls start with 100 messages, and grow to at most 10 seconds of work.
    */
   async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
     checkOptions.poll(options);
     const { most, signal } = withDefaults(options, { most: pollRecordsMax });
     this.checkRead?.();
-    this.pollLimit.next();
-    const count = Math.min(most, this.pollLimit.most);
-    this.finishAtHand();
+    if (this.closed || signal?.aborted) return [];
+    this.pollLimit?.next();
+    const count = Math.min(most, this.pollLimit?.most(options.most !== undefined) ?? most);
+    this.beginRead?.();
     while (await this.wait(signal)) {
+      this.beginRead?.(); // a concurrent read may have returned records meanwhile
       const p = this.inbox.current;
       if (!p) continue; // it was sought, paused or given up since
-      const records = this.combine(p, count, this.pollLimit.combined(options.most !== undefined));
-      this.handOut(p);
-      this.pollLimit.returned(records.length, options.most === undefined && p.bufferedBytes > 0);
+      const records = this.combine(p, count, count);
+      if (records[0]) this.handedOut?.(p, records[0].offset, 'poll');
+      this.pollLimit?.returned(records.length);
       for (const record of records) this.cluster.received(record, this.group);
       return records;
     }
@@ -148,7 +160,7 @@ export abstract class Reading {
     for (const p of this.rewinding) {
       if (p.acks.open || p.busy) continue;
       this.rewinding.delete(p);
-      if (p.acks.failed === undefined) continue; // the application has called seek
+      if (!p.acks.aborted) continue; // the application has called seek
       this.fetcher.stop(p);
       if (p.acks.unknown === undefined) p.rewind();
       else p.located = false; // locate asks the broker for the outcome
@@ -156,28 +168,14 @@ export abstract class Reading {
     }
   }
 
-  protected loopLeft(): void {
-    this.finishAtHand();
-  }
-
-  protected finishAtHand(): void {
-    if (this.atHand) this.atHand.processed = this.atHand.position;
-    this.atHand = undefined;
-    this.asked.notify();
-  }
-
   private take(): ConsumerRecord | undefined {
     const p = this.inbox.current;
     if (!p || performance.now() >= Math.min(this.turnEnds, this.sessionEnds)) return undefined;
     const record = this.inbox.pop();
-    this.handOut(p);
-    if (record) this.cluster.received(record, this.group);
+    if (!record) return undefined;
+    this.handedOut?.(p, record.offset, 'loop');
+    this.cluster.received(record, this.group);
     return record;
-  }
-
-  private handOut(p: Partition): void {
-    this.atHand = p;
-    this.uncommitted.add(p);
   }
 
   /**
@@ -185,15 +183,14 @@ export abstract class Reading {
    * yields to the event loop by itself sets `yields` to false.
    */
   protected async wait(signal: AbortSignal | undefined, { yields = true } = {}): Promise<boolean> {
-    this.pollLimit.startingSmall = false;
     let yielded = yields && performance.now() >= this.turnEnds;
     if (yielded) await setImmediate(); // for heartbeats
     this.waiting++;
-    this.waitingSince = performance.now();
     try {
       while (!this.closed && !signal?.aborted) {
         if (this.errors.length) throw this.errors.shift();
         if (this.failure) throw this.failure;
+        this.checkOverdue?.();
         if (this.rewinding.size) this.rewind();
         const p = performance.now() < this.sessionEnds ? this.inbox.next() : undefined;
         const error = p?.chunks.first?.error;
@@ -204,14 +201,9 @@ export abstract class Reading {
       }
       return false;
     } finally {
-      this.wasIdle ||= this.isIdle();
       this.waiting--;
       if (yielded) this.turnEnds = performance.now() + turnMax;
     }
-  }
-
-  protected isIdle(): boolean {
-    return this.waiting > 0 && performance.now() - this.waitingSince >= idleReadMs;
   }
 
   private waitForChunk(signal: AbortSignal | undefined): Promise<void> {
@@ -232,8 +224,7 @@ export abstract class Reading {
 
   /** Moves a partition's position after records were skipped or truncated. */
   protected continueAt(p: Partition, offset: bigint): Promise<void> {
-    p.position = p.processed = at(offset);
-    p.gapStart = offset;
+    p.continueAt(at(offset));
     if (p.committed > offset) p.committed = offset;
     if (p.acks.floor > offset) p.acks.floor = offset;
     this.uncommitted.add(p);

@@ -2,27 +2,26 @@
 
 import { type Code, PulseError } from '../errors.js';
 import type { ConsumerRecord } from '../records/record.js';
-import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
+import { advice, unfinishedError } from '../unfinished.js';
+import type { RecordOwner, StagedOffset } from './acks.js';
 import type { Fetcher } from './fetcher.js';
-import type { Partition } from './partition.js';
+import { at, type Partition } from './partition.js';
 import { keyOf } from './reading.js';
 
 /** The parts of a group consumer that its transactions use. */
 interface Host {
-  autoCommit: boolean;
   fetcher: Fetcher;
   partitions: ReadonlyMap<string, Partition>;
   uncommitted: Set<Partition>;
   rewinding: Set<Partition>;
   lose(p: Partition): void;
   startCommitting(): void;
+  awaitEarlierCalls(p: Partition, offset: bigint, signal: AbortSignal): Promise<void>;
   /** Restarts the poll interval, and wakes a rebalance that is waiting. */
   transactionEnded(): void;
 }
 
 export class TransactionOffsets implements RecordOwner {
-  private warnedLateAck = false;
-
   constructor(
     readonly group: string,
     private readonly host: Host,
@@ -46,69 +45,69 @@ export class TransactionOffsets implements RecordOwner {
     if (offset >= p.position.offset)
       throw refusal('the consumer has moved back, and will deliver the record again');
     if (acks.open && acks.open.tx !== tx) {
-      this.needRewind(p, offset);
+      this.needRewind(p);
       throw refusal('another transaction is open on this partition; process its records in order');
     }
     if (acks.unknown !== undefined)
       throw refusal('the outcome of an earlier transaction is unknown; poll again');
-    const failed = awaitedRetry(p);
-    if (failed !== undefined && offset > failed && (acks.open?.position.offset ?? 0n) <= failed)
+    if (acks.open && acks.held.find(offset)) return acks.open;
+    const range = p.open.find(offset);
+    if (!range)
+      throw refusal('an ack or its handler has finished it, so an abort could not redeliver it');
+    if (acks.aborted && p.open.hasBelow(offset))
       throw refusal('the transaction for an earlier record was aborted; poll again');
-    if (this.host.autoCommit && offset < p.processed.offset && !this.warnedLateAck) {
-      this.warnedLateAck = true;
-      process.emitWarning(
-        'a transaction acked a record from an earlier poll, whose offset is also committed automatically; set commitInterval to false to collect several polls',
-        { code: 'PULSEMQ_LATE_ACK' },
-      );
-    }
-    const position = p.after(offset);
+    const position = at(range.next, range.epoch);
+    p.open.remove(offset, range.next);
+    acks.held.add(range);
     this.host.uncommitted.add(p);
     acks.open ??= { owner: this, partition: p, position, tx };
     if (position.offset > acks.open.position.offset) acks.open.position = position;
     return acks.open;
   }
 
+  async seal(staged: StagedOffset, signal: AbortSignal): Promise<void> {
+    const { partition: p, position } = staged;
+    await this.host.awaitEarlierCalls(p, position.offset, signal);
+    const isCurrent = p.acks.open === staged; // otherwise the application has called seek
+    const next = isCurrent ? p.firstOpen : position;
+    const skipped = staged.skipped ?? next.offset;
+    if (skipped < position.offset) throw unfinishedError(p.place, skipped, advice.transaction);
+    if (next.offset > position.offset) staged.position = next; // passes gaps and finished records
+  }
+
   /**
-   * Makes the next poll rewind every partition that has unprocessed records. An aborted
-   * transaction's function may have failed before it acknowledged them. A partition with an open
-   * transaction is left to that transaction.
+   * Makes the next poll rewind every partition that has open records. An aborted transaction's
+   * function may have failed before it acknowledged them. A partition with an open transaction is
+   * left to that transaction.
    */
-  rewindUnprocessed(): void {
-    for (const p of this.host.partitions.values()) {
-      const done = this.host.autoCommit ? p.processed.offset : resumeOffset(p);
-      // No record has failed, so any of them can be acknowledged.
-      if (p.located && !p.acks.blocked && p.gapStart > done) this.needRewind(p, -1n);
-    }
+  rewindOpen(): void {
+    for (const p of this.host.partitions.values())
+      if (p.awaitsAck && !p.acks.open) this.needRewind(p);
+    this.host.transactionEnded();
     if (this.host.rewinding.size) this.host.fetcher.inbox.arrived.notify();
   }
 
-  private needRewind(p: Partition, offset: bigint): void {
-    const failed = awaitedRetry(p);
-    if (failed === undefined || offset < failed) p.acks.failed = offset;
+  private needRewind(p: Partition): void {
+    p.acks.aborted = true;
     this.host.rewinding.add(p);
     this.host.uncommitted.add(p);
   }
 
   ended(staged: StagedOffset, error: PulseError | undefined): void {
     const { partition: p, position } = staged;
-    const { offset } = position;
+    const { acks } = p;
     this.host.transactionEnded();
-    if (p.acks.open !== staged) return; // the application has called seek
-    p.acks.open = undefined;
+    if (acks.open !== staged) return; // the application has called seek
+    acks.open = undefined;
+    const held = acks.held.clear();
     if (error) {
-      if (error.code === 'OUTCOME_UNKNOWN') p.acks.unknown = offset;
-      this.needRewind(p, offset - 1n);
+      if (error.code === 'OUTCOME_UNKNOWN') acks.unknown = position.offset;
+      for (const range of held) p.open.add(range);
+      this.needRewind(p);
     } else {
-      p.acks.floor = offset;
-      if (offset > p.committed) p.committed = offset;
-      if (offset > p.position.offset) {
-        // A loop has exited at the record, which must not be delivered again.
-        this.host.fetcher.stop(p);
-        p.move(position);
-        this.host.fetcher.start(p);
-      } else if (offset > p.processed.offset) {
-        p.processed = offset >= p.gapStart ? p.position : position;
-      }
+      acks.floor = position.offset;
+      if (position.offset > p.committed) p.committed = position.offset;
+      if (!p.open.first) acks.aborted = false; // a retry has finished the aborted records
       this.host.startCommitting();
     }
     if (this.host.rewinding.size) this.host.fetcher.inbox.arrived.notify();

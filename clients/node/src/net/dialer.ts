@@ -181,6 +181,12 @@ export class Dialer {
 
   private async shakeHands(live: Connection): Promise<void> {
     await live.greet(this.settings.name);
+    const version = live.hello.brokerVersion;
+    if (/^v?0\.[0-8]\b/.test(version))
+      throw new PulseError(
+        'UNREACHABLE',
+        `the broker runs release ${version}; upgrade it to 0.9 or later`,
+      );
     if (this.connections().some((other) => other.hello.clusterId !== live.hello.clusterId)) {
       throw new PulseError(
         'UNREACHABLE',

@@ -13,6 +13,17 @@ function toJSON(this: Result): object {
 const serializable = (result: Result): Result =>
   Object.defineProperty(result, 'toJSON', { value: toJSON });
 
+export function warnOfFailedSend(topic: string, error: PulseError): void {
+  process.emitWarning(`a send to topic "${topic}" failed: ${error.message}`, {
+    code: 'PULSEMQ_SEND_FAILED',
+  });
+}
+
+/** Takes a message's result, and reports its failure in place of a flush or close. */
+interface Claimant {
+  end(error: PulseError | undefined): void;
+}
+
 /** The messages of a batch from `from` up to `to`, with the result of the first one. */
 interface Part {
   from: number;
@@ -22,11 +33,20 @@ interface Part {
   receive?: (index: number) => void;
 }
 
+/** Passes a message's result on, if the part has it. */
+function tell(claimant: Claimant, index: number, { from, to, first, receive }: Part): boolean {
+  if (index < from || index >= to) return false;
+  receive?.(index);
+  claimant.end(first instanceof PulseError ? first : undefined);
+  return true;
+}
+
 /** The result of one batch. Its messages share it, because a promise each would be too slow. */
 export class Outcome {
   /** By index: the offset of the first record with its id. */
   readonly duplicates = new Map<number, bigint>();
   private readonly parts: Part[] = []; // there are several if the batch was split
+  private claimants: Map<number, Claimant> | undefined; // by index
   private changed: Promise<void> | undefined;
   private wake: (() => void) | undefined;
 
@@ -51,10 +71,7 @@ export class Outcome {
     this.add({ from, to: from + count, first: error, receive });
     // A process that runs for a long time may never flush or close.
     setImmediate(() => {
-      if (received.size === count) return;
-      process.emitWarning(`a send to topic "${topic}" failed: ${error.message}`, {
-        code: 'PULSEMQ_SEND_FAILED',
-      });
+      if (received.size < count) warnOfFailedSend(topic, error);
     });
   }
 
@@ -62,6 +79,14 @@ export class Outcome {
     this.parts.push(part);
     this.changed = undefined;
     this.wake?.();
+    for (const [index, claimant] of this.claimants ?? [])
+      if (tell(claimant, index, part)) this.claimants?.delete(index);
+  }
+
+  /** @internal */
+  claim(index: number, claimant: Claimant): void {
+    if (!this.parts.some((part) => tell(claimant, index, part)))
+      (this.claimants ??= new Map()).set(index, claimant);
   }
 
   /** Waits for a result. The application receives it if `awaited` is set, until the signal aborts. */
@@ -85,6 +110,9 @@ export class Outcome {
 
 /** A message that a producer has accepted. It is sent whether or not you await its result. */
 export class Delivery {
+  /** @internal Whether the application has asked for the result. */
+  awaited = false;
+
   constructor(
     private readonly outcome: Outcome,
     private readonly index: number,
@@ -92,7 +120,13 @@ export class Delivery {
 
   /** Waits until the message is stored. A flush or close doesn't repeat an error from this call. */
   result(): Promise<Result> {
+    this.awaited = true;
     return this.outcome.get(this.index, true);
+  }
+
+  /** @internal */
+  claim(claimant: Claimant): void {
+    this.outcome.claim(this.index, claimant);
   }
 
   /** @internal Like `result`, but a failure after the signal has aborted stays unreported. */

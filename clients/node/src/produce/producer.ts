@@ -16,6 +16,7 @@ import { FaultLog } from '../recovery.js';
 import { reply, type Respond } from '../reply/responder.js';
 import { Condition, ignore, limited, race, retry, turnMax } from '../waiting.js';
 import { Delivery, Outcome } from './delivery.js';
+import { runningCall, type Send } from './handler-sends.js';
 import {
   checkPartition,
   copy,
@@ -92,15 +93,35 @@ export class Producer {
   }
 
   /** Sends a message and waits until it is stored. Use `submit` to send without waiting. */
-  async send(topic: string, value: Data, options: SendOptions = {}): Promise<Result> {
-    return (await this.submit(topic, value, options)).resultUntil(options.signal);
+  send(topic: string, value: Data, options: SendOptions = {}): Promise<Result> {
+    const send = runningCall()?.beginSend(topic, this.shared.unreported);
+    const accepted = this.accept(topic, value, options, send);
+    const result = accepted.then((delivery) => delivery.resultUntil(options.signal));
+    return send ? send.watch(result) : result;
   }
 
   /**
    * Buffers a message for sending. It waits only for topic metadata and buffer space.
    * You can reuse the message's buffers as soon as the call returns.
    */
-  async submit(topic: string, value: Data, options: SendOptions = {}): Promise<Delivery> {
+  submit(topic: string, value: Data, options: SendOptions = {}): Promise<Delivery> {
+    const send = runningCall()?.beginSend(topic, this.shared.unreported);
+    const accepted = this.accept(topic, value, options, send);
+    return send && !send.accepted ? send.watch(accepted) : accepted;
+  }
+
+  /** @internal Fails a send whose value could not be serialized. */
+  refuse(topic: string, error: Error): Promise<never> {
+    const refused = Promise.reject(error);
+    return runningCall()?.beginSend(topic, this.shared.unreported).watch(refused) ?? refused;
+  }
+
+  private async accept(
+    topic: string,
+    value: Data,
+    options: SendOptions,
+    send: Send | undefined,
+  ): Promise<Delivery> {
     if (this.closed || this.cluster.producersClosed)
       throw new PulseError('CLOSED', 'the producer is closed');
     options.signal?.throwIfAborted();
@@ -119,11 +140,12 @@ export class Producer {
       this.queued++;
       this.cluster.users.add(this);
       countUnsent(1);
-      const taken = this.admission.then(() => this.admit(name, ownValue, ownOptions, now));
+      const taken = this.admission.then(() => this.admit(name, ownValue, ownOptions, now, send));
       this.admission = taken.catch(ignore);
       return race(taken, options.signal);
     }
     const delivery = this.take(known, value, options, now);
+    send?.follow(delivery);
     if (now > this.turnEnds) {
       this.turnEnds = Infinity;
       await setImmediate();
@@ -149,6 +171,7 @@ export class Producer {
     value: Data,
     options: SendOptions,
     since: number,
+    send: Send | undefined,
   ): Promise<Delivery> {
     const { shared } = this;
     try {
@@ -171,7 +194,9 @@ export class Producer {
       }
       this.ended.signal.throwIfAborted();
       options.signal?.throwIfAborted();
-      return this.take(topic, value, options, performance.now());
+      const delivery = this.take(topic, value, options, performance.now());
+      send?.follow(delivery);
+      return delivery;
     } finally {
       this.queued--;
       countUnsent(-1);
@@ -274,6 +299,7 @@ export class Producer {
   private async reportFailures(): Promise<number> {
     const { failed } = this.shared;
     this.shared.failed = 0;
+    await runningCall()?.sends?.report(this.shared.unreported);
     await this.shared.unreported.report();
     return failed;
   }

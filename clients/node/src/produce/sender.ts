@@ -301,11 +301,6 @@ export class Sender {
     pending: PendingBatch,
     batch: Buffer,
   ): Promise<Result | PulseError> {
-    if (pending.hasAttributes && !live.hello.features.includes('attributes'))
-      return new PulseError(
-        'UNSUPPORTED_VERSION',
-        'the broker does not support IDs, delays, TTLs or priorities; upgrade it',
-      );
     const { topic, topicId, partition } = this.place;
     const { destination } = this;
     const scheduled = topic !== destination;

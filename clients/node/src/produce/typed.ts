@@ -16,13 +16,21 @@ export class TypedProducer<T> {
   ) {}
 
   /** Sends a value and waits until it is stored. */
-  async send(value: T, options?: SendOptions): Promise<Result> {
-    return this.producer.send(this.topic, this.serializer.serialize(value), options);
+  send(value: T, options?: SendOptions): Promise<Result> {
+    try {
+      return this.producer.send(this.topic, this.serializer.serialize(value), options);
+    } catch (e) {
+      return this.producer.refuse(this.topic, e as Error);
+    }
   }
 
   /** Buffers a value for sending. It waits only for topic metadata and buffer space. */
-  async submit(value: T, options?: SendOptions): Promise<Delivery> {
-    return this.producer.submit(this.topic, this.serializer.serialize(value), options);
+  submit(value: T, options?: SendOptions): Promise<Delivery> {
+    try {
+      return this.producer.submit(this.topic, this.serializer.serialize(value), options);
+    } catch (e) {
+      return this.producer.refuse(this.topic, e as Error);
+    }
   }
 
   /**

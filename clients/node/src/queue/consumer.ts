@@ -6,16 +6,17 @@ import { promisify } from 'node:util';
 
 import { withDefaults } from '../defaults.js';
 import { PulseError } from '../errors.js';
-import { checkOptions, rejectGenerator } from '../known-options.js';
+import { checkOptions, rejectGenerated, rejectGenerator } from '../known-options.js';
 import { Member } from '../member.js';
 import type { Cluster } from '../net/cluster.js';
 import type { Abortable, QueueOptions } from '../options.js';
+import { HandlerCall, outsideCall, type Sends } from '../produce/handler-sends.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { Settlement } from '../protocol/settle.js';
 import { calls } from '../protocol/tables.js';
-import { ReadAhead } from '../read-ahead.js';
 import { isError } from '../thrown.js';
-import { ignore, race, turnMax } from '../waiting.js';
+import { advice, unfinishedError } from '../unfinished.js';
+import { Condition, ignore, race, turnMax } from '../waiting.js';
 import { Leases } from './leases.js';
 import type { QueueMessage } from './message.js';
 import { reasonFor } from './reason.js';
@@ -23,8 +24,7 @@ import { reasonFor } from './reason.js';
 /** How long a job waits for a worker that can decode it. */
 const undecodableSnoozeMs = 60_000;
 
-const earlyAck =
-  'jobs can be acked before they have run; use handle(), writeTo(), or messages({ autoAck: false }) and ack each job';
+type Handler = (message: QueueMessage) => unknown;
 
 /** A worker in a queue group. Use `handle`, `poll` or a `for await` loop. */
 export class QueueConsumer {
@@ -97,31 +97,36 @@ export class QueueConsumer {
   }
 
   /**
-   * Iterates over jobs. A job that you have not settled is acked when you ask for the next one. If
-   * the loop exits early, its current job is redelivered.
+   * Iterates over jobs. Settle each job before the next iteration. Otherwise the loop throws
+   * UNFINISHED, and the job is retried. If the loop exits early, its unsettled job is retried too.
    *
-   * Code that reads ahead must set `autoAck` to false and settle every job itself, as with `poll`.
+   * To settle jobs later, as in a stream, set `autoAck` to false. The loop then works like `poll`.
    */
   messages(options: Abortable & { autoAck?: boolean } = {}): AsyncGenerator<QueueMessage, void> {
     checkOptions.messages(options);
     const { signal, autoAck } = options;
     if (autoAck === false) return this.pollingLoop({ signal });
-    return new ReadAhead(earlyAck).watch(this.ackingLoop({ signal }), (job) => job.settled);
+    return this.checkingLoop({ signal });
   }
 
   private async *pollingLoop(options: Abortable): AsyncGenerator<QueueMessage, void> {
     for (let message; (message = await this.poll(options));) yield message;
   }
 
-  private async *ackingLoop(options: Abortable): AsyncGenerator<QueueMessage, void> {
+  private async *checkingLoop(options: Abortable): AsyncGenerator<QueueMessage, void> {
     for (let message; (message = await this.poll(options));) {
       this.leases.running.add(message);
+      let reason = 'the worker exited its loop';
       try {
         yield message;
-        message.ackAutomatically(this.report);
+        if (message.unfinished && !this.ending && !options.signal?.aborted) {
+          const error = unfinishedError(message.record, message.record.offset, advice.job);
+          reason = error.message;
+          throw error;
+        }
       } finally {
         this.leases.running.delete(message);
-        message.settle(Settlement.nack, this.report, 0, 'the worker exited its loop');
+        message.leave(this.report, reason);
       }
     }
   }
@@ -129,10 +134,11 @@ export class QueueConsumer {
   /**
    * Calls a handler for each job, up to `concurrency` at a time, until the consumer is closed or
    * the signal aborts. Unless the handler settles the job itself, the job is acked when the handler
-   * returns and retried when it throws.
+   * has returned and its sends are stored. It is retried if the handler throws, or if a send fails
+   * that the handler hasn't awaited.
    *
-   * It rejects if the broker stops a partition or the worker, which then leaves its group. If the
-   * error is `temporary`, you can call `handle` again, and the worker rejoins.
+   * If the broker stops a partition or the worker, this waits for the running handlers and rejects.
+   * The worker then leaves its group. If the error is `temporary`, you can call `handle` again.
    */
   async handle(
     handler: (message: QueueMessage) => unknown,
@@ -140,32 +146,88 @@ export class QueueConsumer {
   ): Promise<void> {
     rejectGenerator(handler);
     checkOptions.handle(options);
-    const ended = new AbortController();
-    const signal = AbortSignal.any([ended.signal, options.signal ?? ended.signal]);
-    const pulsemqWork = async (): Promise<void> => {
-      for await (const message of this.ackingLoop({ signal })) {
+    const failed = new AbortController();
+    const signal = AbortSignal.any([failed.signal, options.signal ?? failed.signal]);
+    const slot = (): Promise<void> =>
+      this.work(handler, signal).catch((e: unknown) => {
+        failed.abort(e);
+      });
+    await Promise.all(Array.from({ length: this.leases.options.concurrency }, slot));
+    if (!failed.signal.aborted) return;
+    this.abandoned = true;
+    throw failed.signal.reason;
+  }
+
+  /** Handles one job at a time. It returns once the sends of its calls have ended too. */
+  private async work(handler: Handler, signal: AbortSignal): Promise<void> {
+    const { leases, cluster } = this;
+    const options = { signal };
+    const sendsEnded = new Condition();
+    let sending = 0;
+    try {
+      for (let job; (job = await this.poll(options));) {
+        const message = job;
         const pulsemqCall = async (): Promise<void> => {
-          await handler(message);
+          rejectGenerated(await handler(message));
         };
+        const call = new HandlerCall();
+        leases.running.add(message);
         try {
-          await this.cluster.process(message.record, this.member.join.group, pulsemqCall);
+          await call.run(() =>
+            cluster.process(message.record, this.member.join.group, pulsemqCall),
+          );
         } catch (e) {
-          message.abortTransaction(); // the handler may not have awaited it
-          if (await this.wouldSkip(message, e))
-            message.settle(Settlement.release, this.report, undecodableSnoozeMs);
-          else message.settle(Settlement.nack, this.report, 0, reasonFor(e, pulsemqCall.name));
-          this.report(isError(e) ? e : PulseError.from(e));
+          void call.end()?.leaveToProducers();
+          await this.fail(message, e, pulsemqCall.name);
+          leases.running.delete(message);
+          continue;
+        }
+        const sends = call.end();
+        if (sends) {
+          sending++;
+          void this.awaitSends(message, sends).then(() => {
+            if (!--sending) sendsEnded.notify();
+          });
+          await sends.buffered();
+        } else {
+          message.settle(Settlement.ack, this.report);
+          leases.running.delete(message);
         }
       }
-    };
-    try {
-      await Promise.all(Array.from({ length: this.leases.options.concurrency }, pulsemqWork));
-    } catch (e) {
-      this.abandoned = true;
-      throw e;
     } finally {
-      ended.abort();
+      await sendsEnded.until(() => !sending);
     }
+  }
+
+  /** Settles a job whose handler has returned, once its sends have ended. */
+  private async awaitSends(message: QueueMessage, sends: Sends): Promise<void> {
+    const { leases } = this;
+    if (message.settled) {
+      leases.running.delete(message);
+      void sends.leaveToProducers();
+      return;
+    }
+    leases.sending++;
+    leases.grantSoon();
+    await this.settleAfter(message, sends);
+    leases.sending--;
+    leases.running.delete(message);
+  }
+
+  private async settleAfter(message: QueueMessage, sends: Sends): Promise<void> {
+    const failure = await sends.failure();
+    if (!failure) message.settle(Settlement.ack, this.report);
+    else if (message.settled) await sends.leaveToProducers();
+    else await this.fail(message, failure.error, this.settleAfter.name);
+  }
+
+  /** Retries a job whose call has failed. Its stack trace ends at the function named `caller`. */
+  private async fail(message: QueueMessage, e: unknown, caller: string): Promise<void> {
+    message.abortTransaction(); // the handler may not have awaited it
+    if (await this.wouldSkip(message, e))
+      message.settle(Settlement.release, this.report, undecodableSnoozeMs);
+    else message.settle(Settlement.nack, this.report, 0, reasonFor(e, caller));
+    this.report(isError(e) ? e : PulseError.from(e));
   }
 
   /**
@@ -189,7 +251,9 @@ export class QueueConsumer {
     );
     const handler = async (job: QueueMessage): Promise<void> => {
       try {
-        await race(write(job), broken.signal);
+        // A stream starts a buffered write in the async context of another job's call.
+        const shared = this.leases.options.concurrency > 1;
+        await race(shared ? outsideCall(() => write(job)) : write(job), broken.signal);
       } catch (e) {
         broken.abort(e); // otherwise, every later job would use up its attempts
         throw e;
@@ -211,10 +275,7 @@ export class QueueConsumer {
     const settings = await this.cluster
       .any()
       .then((live) => live.ask(calls.describeQueueConfig, { group }))
-      // An older broker has only the topic's setting.
-      .catch((cause: unknown) =>
-        cause instanceof PulseError && cause.code === 'UNKNOWN_COMMAND' ? { configs: [] } : null,
-      );
+      .catch(ignore);
     if (!settings) return true;
     const own = settings.configs.find(({ key }) => key === 'dead.letter.topic')?.value ?? '@topic';
     if (own !== '@topic' && own !== message.record.topic) return !own;

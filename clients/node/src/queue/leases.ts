@@ -15,6 +15,8 @@ import { Pace } from './pace.js';
 import { LeasedPartition } from './partition.js';
 
 const tickMs = 25;
+/** This many jobs may wait for their handlers' sends without using up the automatic prefetch. */
+const sendingMax = 1024;
 
 export class Leases {
   readonly ready = new Set<QueueMessage>(); // in order
@@ -23,6 +25,7 @@ export class Leases {
   readonly arrived = new Condition();
   readonly idle = new Condition();
   readonly running = new Set<QueueMessage>(); // the jobs in loop bodies and handlers
+  sending = 0; // the running jobs whose handlers have returned, and that wait for their sends
   /** The offset after the highest one that each partition has delivered, by idOf. */
   readonly receivedEnds = new Map<string, bigint>();
   // A new iterator for each job would have to skip all the deleted entries again.
@@ -120,7 +123,8 @@ export class Leases {
 
   private wanted(): number {
     const { prefetch, concurrency } = this.options;
-    const usual = prefetch ?? concurrency + this.pace.prefetch();
+    const usual =
+      prefetch ?? concurrency + this.pace.prefetch() + Math.min(this.sending, sendingMax);
     if (!this.hung) return usual;
     if (this.hung >= concurrency && !this.arrived.hasWaiters) return 0;
     return Math.max(usual - this.hung, 1);
@@ -166,7 +170,6 @@ export class Leases {
     const { concurrency } = this.options;
     if (this.subscriptions.size < 2) return undefined;
     if (this.wanted() > concurrency || this.pace.prefetch() > 0) return undefined;
-    if (![...this.subscriptions.values()].every((s) => s.canDecline)) return undefined;
     const room = [...this.active].reduce((left, p) => left - p.held.size, concurrency);
     // A full worker that still polls wants more jobs than its concurrency.
     return room <= 0 && this.arrived.hasWaiters && !this.ready.size ? undefined : room;

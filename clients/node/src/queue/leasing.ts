@@ -47,10 +47,6 @@ export class Leasing extends Subscription<LeaseRequest> {
     return this.live.hello.nodeId;
   }
 
-  get canDecline(): boolean {
-    return this.live.hello.features.includes('decline');
-  }
-
   /** Adds a partition. `ended` rejects with the reason when its deliveries end. */
   async add(
     key: object,

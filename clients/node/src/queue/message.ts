@@ -5,14 +5,14 @@ import type { LeasedRange } from '../protocol/leased.js';
 import { Settlement } from '../protocol/settle.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { decode, type Serializer } from '../serializer.js';
-import { warn } from '../thrown.js';
 import { ignore, optional } from '../waiting.js';
+import { Confirmation } from './confirmation.js';
 import { cut } from './reason.js';
 import type { Done, Settler } from './settler.js';
 
 const day = 86_400_000;
 const alreadySettled =
-  'the message was already settled; a job is also acked when its handler returns or its loop continues';
+  'the message was already settled; a job is also acked when its handler returns';
 const reserved = 'an open transaction has acknowledged the job';
 
 /** The transaction that has acknowledged a job. */
@@ -31,7 +31,8 @@ interface Source {
  * A job that is leased to this worker. The lease is renewed until you settle the job.
  *
  * `ack`, `nack`, `reject`, `release` and `snooze` take effect without being awaited. Await them to
- * wait for the broker's confirmation. A failure rejects the promise and causes a process warning.
+ * wait for the broker's confirmation. A failure rejects the promise, or goes to `onError` if you
+ * don't await it. Repeating an outcome returns its first result, and a different one is an error.
  * Each of them except `ack` aborts an open transaction that has acknowledged the job.
  */
 export class QueueMessage {
@@ -55,7 +56,9 @@ export class QueueMessage {
   #tx: Reserver | undefined; // the open transaction that acknowledges it
   #holding = false; // the broker holds it for a transaction, so renewals are expected to fail
   #passed = false; // its loop or handler moved on while the transaction was open
-  #failure: string | undefined; // why its transaction failed; turns an automatic ack into a nack
+  #failure: string | undefined; // why its transaction failed; turns a handler's ack into a nack
+  #outcome: number | undefined;
+  #confirmation: Promise<void> | undefined; // of the outcome that the application has called
 
   constructor(
     readonly record: ConsumerRecord,
@@ -83,14 +86,21 @@ export class QueueMessage {
     return decode(this.record, serializer);
   }
 
-  /** Marks the job as done. */
+  /**
+   * Marks the job as done. It is cheapest if you don't await it. After another outcome it does
+   * nothing, and its promise rejects.
+   */
   ack(): Promise<void> {
+    if (this.settled && !(this.#confirmation && this.#outcome === Settlement.ack))
+      return optional(Promise.reject(new TypeError(alreadySettled)));
     return this.awaited(Settlement.ack);
   }
 
   /** Retries the job after `delay` milliseconds, up to 7 days. 0 uses the queue's backoff. */
   nack(delay = 0, reason = ''): Promise<void> {
-    return this.awaited(Settlement.nack, Math.min(Math.max(delay, 0), 7 * day), reason);
+    if (!(delay >= 0 && delay <= 7 * day))
+      throw new RangeError(`delay is ${delay}; it must be from 0 to 7 days`);
+    return this.awaited(Settlement.nack, Math.ceil(delay), reason);
   }
 
   /** Dead-letters the job immediately, even if it has attempts left. */
@@ -112,7 +122,9 @@ export class QueueMessage {
 
   /** Renews the lease. The duration is 100 ms to 1 day, and defaults to the previous one. */
   extend(ms = 0): Promise<void> {
-    this.leaseMs = Math.min(Math.max(ms || this.leaseMs, 100), day);
+    if (ms !== 0 && !(ms >= 100 && ms <= day))
+      throw new RangeError(`the duration is ${ms}; it must be from 100 ms to 1 day`);
+    this.leaseMs = Math.ceil(ms) || Math.min(Math.max(this.leaseMs, 100), day);
     this.extendAt = performance.now() + this.leaseMs / 2;
     return this.awaited(Settlement.extend, this.leaseMs);
   }
@@ -125,24 +137,17 @@ export class QueueMessage {
   }
 
   private awaited(outcome: number, delayMs = 0, reason = ''): Promise<void> {
+    if (this.#confirmation && outcome === this.#outcome) return this.#confirmation;
     if (this.settled) throw new TypeError(alreadySettled);
     if (outcome !== Settlement.extend) {
       if (outcome !== Settlement.ack) this.abortTransaction();
       if (this.#tx) throw new TypeError(reserved);
       this.#failure = undefined;
     }
-    const answer = new Promise<void>((resolve, reject) => {
-      const done: Done = (error) => {
-        if (error) {
-          warn(error); // the application may not be awaiting the result
-          reject(error);
-        } else {
-          resolve();
-        }
-      };
-      this.settle(outcome, done, delayMs, reason);
-    });
-    return optional(answer);
+    const confirmation = new Confirmation(this.#source.settler);
+    if (outcome !== Settlement.extend) this.#confirmation = confirmation;
+    this.settle(outcome, confirmation.done, delayMs, reason);
+    return confirmation;
   }
 
   /** @internal Takes the job back from its transaction, unless that has begun to commit. */
@@ -151,13 +156,18 @@ export class QueueMessage {
     if (this.#tx?.veto(new PulseError('INVALID_TRANSACTION_STATE', text))) this.#tx = undefined;
   }
 
-  /** @internal Acks the job when its loop or handler moves on. */
-  ackAutomatically(done: Done): void {
-    this.settle(Settlement.ack, done, 0, '', true);
+  /** @internal Whether the application has neither settled the job nor passed it to a transaction. */
+  get unfinished(): boolean {
+    return !this.settled && !this.lost && !this.#tx && this.#failure === undefined;
+  }
+
+  /** @internal Nacks the job when its loop moves on, unless it has an outcome. */
+  leave(done: Done, reason: string): void {
+    this.settle(Settlement.nack, done, 0, this.#failure ?? reason);
   }
 
   /** @internal Does nothing to a message that has an outcome. */
-  settle(outcome: number, done: Done, delayMs = 0, reason = '', automatic = false): void {
+  settle(outcome: number, done: Done, delayMs = 0, reason = ''): void {
     if (this.settled) return;
     if (this.#tx && outcome !== Settlement.extend) {
       this.#passed = true;
@@ -168,10 +178,11 @@ export class QueueMessage {
       reason = this.#failure;
     }
     const what = { attempt: this.attempt, outcome, delayMs, reason: cut(reason) };
-    const deferrable = automatic && outcome === Settlement.ack;
-    this.#source.settler.add(this.record.offset, what, done, deferrable);
+    this.#source.settler.add(this.record.offset, what, done, outcome === Settlement.ack);
     this.settled = outcome !== Settlement.extend;
-    if (this.settled) this.#source.forget(this);
+    if (!this.settled) return;
+    this.#outcome = outcome;
+    this.#source.forget(this);
   }
 
   /** @internal When the lease ends, unless it is extended again. */
@@ -225,6 +236,8 @@ export class QueueMessage {
       if (this.#passed) this.settle(Settlement.nack, ignore, 0, error.message);
     } else {
       this.settled = true;
+      this.#outcome = Settlement.ack;
+      this.#confirmation = Promise.resolve();
       this.#source.forget(this);
     }
   }

@@ -38,7 +38,7 @@ interface Range extends SettledRange {
 /**
  * Keeps one SETTLE in flight, with all the outcomes that have accumulated.
  *
- * A request with only automatic acks is deferrable. The broker may hold it, so any other outcome is
+ * A request with only acks that nobody awaits is deferrable. The broker may hold it, so any other outcome is
  * sent in a second request instead of waiting for it.
  */
 export class Settler {
@@ -76,11 +76,16 @@ export class Settler {
     if (!this.running && this.due) void this.run();
   }
 
+  /** Keeps the broker from deferring the waiting outcomes, because the application awaits one. */
+  hurry(): void {
+    this.urgent = this.waiting.length > 0;
+    if (!this.running && this.due) void this.run();
+  }
+
   /** Sends the remaining outcomes right after the partition's removal, and defers no more. */
   stop(removal: Promise<unknown>): void {
     this.after = removal;
-    this.urgent = this.waiting.length > 0;
-    if (!this.running && this.due) void this.run();
+    this.hurry();
   }
 
   private async run(): Promise<void> {
@@ -163,9 +168,9 @@ export class Settler {
   private async ask(
     live: Connection,
     ranges: Range[],
-    automatic: boolean,
+    unawaited: boolean,
   ): Promise<SettleResponse> {
-    const deferrable = automatic && !this.resuming && !ranges[0]?.maybeStored;
+    const deferrable = unawaited && !this.resuming && !ranges[0]?.maybeStored;
     try {
       return await live.ask(calls.settle, { ...this.who, ranges, deferrable });
     } catch (e) {

@@ -43,7 +43,7 @@ function sizedBytes(data: Data): number {
 /** Gathers records as the bytes of a batch. */
 export class Builder {
   count = 0;
-  hasAttributes = false;
+  private hasAttributes = false;
   size: number = layout.records;
   private data: Buffer;
   private baseTime = 0;

@@ -133,11 +133,6 @@ export class Names {
   private create(timeoutMs: number): Promise<Name> {
     const name = randomBytes(16).toString('hex');
     return withCoordinator(this.cluster, name, async (live) => {
-      if (!live.hello.commands.some(({ command }) => command === calls.initTransaction.command))
-        throw new PulseError(
-          'UNKNOWN_COMMAND',
-          'the broker does not support transactions; upgrade it to release 0.3 or later',
-        );
       const producer = await live.ask(calls.initTransaction, { name, timeoutMs });
       return new Name(this.cluster, { name, ...producer }, timeoutMs, live);
     });

@@ -131,7 +131,7 @@ export class Transaction {
    * Acknowledges a job if the transaction commits. Call it before anything that can fail, because
    * an abort retries only the jobs that were passed to `ack`.
    *
-   * After an abort, the job is unsettled, and `handle` or a loop nacks it instead of acking it.
+   * After an abort, the job is unsettled, and `handle` or a loop nacks it.
    */
   ack(job: QueueMessage): Promise<void>;
   /**
@@ -139,7 +139,8 @@ export class Transaction {
    * returned the record. Call it before anything that can fail.
    *
    * Process each partition in order, with one transaction at a time. After an abort, the consumer
-   * returns to its committed offsets when you ask for the next message.
+   * returns to its first unfinished messages when you ask for the next one. The transaction aborts
+   * with the cause UNFINISHED if an earlier message of the partition is not acked.
    */
   ack(record: ConsumerRecord, consumer: GroupConsumer): Promise<void>;
   ack(item: QueueMessage | ConsumerRecord, consumer?: GroupConsumer): Promise<void> {
@@ -292,6 +293,7 @@ export class Transaction {
     try {
       this.throwIfFailed();
       if (!this.buffered && !this.jobs.length && !this.offsets.size) return;
+      for (const staged of this.offsets) await staged.owner.seal(staged, this.requests.signal);
       const name = await this.write(true);
       writing = false;
       await name.commit(this.requests.signal);
@@ -338,7 +340,7 @@ export class Transaction {
     for (const job of this.jobs) job.transactionEnded(error);
     for (const staged of this.offsets) staged.owner.ended(staged, error);
     if (error?.code === 'TRANSACTION_ABORTED')
-      for (const consumer of this.consumers) consumer.rewindUnprocessed();
+      for (const consumer of this.consumers) consumer.rewindOpen();
     for (const { outcome, first, count, result } of this.writer?.stored ?? [])
       outcome.set(first, count, result);
     for (const { callback, delivery } of this.observers) {

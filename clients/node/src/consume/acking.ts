@@ -1,0 +1,187 @@
+/** A group's open messages: "When a record is finished" in docs/protocol/behaviour.md. */
+
+import type { PulseError } from '../errors.js';
+import type { ConsumerRecord, TopicPartition } from '../records/record.js';
+import { advice, unfinishedError } from '../unfinished.js';
+import { Committing } from './committing.js';
+import type { HandlerLoop } from './handler-loop.js';
+import type { Partition } from './partition.js';
+import { keyOf } from './reading.js';
+
+/**
+ * The number of distinct delivery times in a poll interval. Messages that share a time share a
+ * range, which bounds the memory of a manual loop that doesn't ack.
+ */
+const deliveryTimesMax = 1000;
+
+/** The messages of the last poll or loop iteration. */
+interface LastRead {
+  readonly p: Partition;
+  readonly base: bigint;
+  readonly next: bigint;
+  readonly moves: number; // the partition's at that time
+  /** 'left' means that the loop has exited. The message can still be acked until the next read. */
+  by: 'poll' | 'loop' | 'left';
+}
+
+const isIn = ({ place }: Partition, record: TopicPartition): boolean =>
+  place.partition === record.partition && place.topic === record.topic;
+
+const openSince = (p: Partition): number => p.open.first?.since ?? Infinity;
+
+/** Tracks the messages that the application has received and not finished. */
+export abstract class Acking extends Committing {
+  protected handlerLoop: HandlerLoop | undefined; // the running one
+  /** The partitions that a close has given up, by keyOf. They can still be committed. */
+  protected readonly released = new Map<string, Partition>();
+  private last: LastRead | undefined;
+  private overdueTimer: NodeJS.Timeout | undefined;
+  private mayBeOverdue = false;
+
+  /**
+   * Finishes messages from a loop or poll. The group commits each partition up to its first message
+   * that is not acked, so acks may come in any order. An ack sends no request, and does nothing if
+   * the message was already acked, or if its partition has since been revoked or moved back.
+   */
+  ack(records: ConsumerRecord | readonly ConsumerRecord[]): void {
+    if ('offset' in records) {
+      this.finish(this.partitionOf(records), records.offset, records.offset + 1n);
+      return;
+    }
+    let p: Partition | undefined;
+    let [base, next] = [0n, 0n];
+    for (const record of records) {
+      if (!p || record.offset !== next || !isIn(p, record)) {
+        this.finish(p, base, next);
+        p = this.partitionOf(record);
+        base = record.offset;
+      }
+      next = record.offset + 1n;
+    }
+    this.finish(p, base, next);
+  }
+
+  protected partitionOf(record: TopicPartition): Partition | undefined {
+    const p = this.last?.p;
+    if (p && !p.held && isIn(p, record)) return p;
+    return this.partitions.get(keyOf(record)) ?? this.released.get(keyOf(record));
+  }
+
+  /** Closes the open messages in [base, next), unless an aborted transaction has given them back. */
+  protected finish(p: Partition | undefined, base: bigint, next: bigint): void {
+    if (!p || p.acks.aborted || !p.open.remove(base, next)) return;
+    this.committing = true;
+    this.asked.notify();
+  }
+
+  /** The last read, unless its partition has moved to another offset since. */
+  protected get lastRead(): LastRead | undefined {
+    return this.last?.moves === this.last?.p.moves ? this.last : undefined;
+  }
+
+  protected override opened(p: Partition, base: bigint, next: bigint, epoch: number): void {
+    const before = p.position.offset === base ? p.position.epoch : -1;
+    const since = this.options.commitInterval || this.handlerLoop ? 0 : this.deliveryTime();
+    p.open.add({ base, next, before, epoch, since });
+    this.uncommitted.add(p);
+  }
+
+  private deliveryTime(): number {
+    const grain = this.options.pollInterval / deliveryTimesMax;
+    const since = Math.ceil(performance.now() / grain) * grain;
+    if (!this.overdueTimer) this.wakeWhenOverdue(since);
+    return since;
+  }
+
+  private wakeWhenOverdue(since: number): void {
+    const ms = since + this.options.pollInterval - performance.now();
+    const wake = (): void => {
+      this.mayBeOverdue = true;
+      this.inbox.arrived.notify();
+    };
+    this.overdueTimer = setTimeout(wake, Math.min(Math.ceil(ms), 2 ** 31 - 1)).unref();
+  }
+
+  protected override checkOverdue(): void {
+    if (!this.mayBeOverdue || this.handlerLoop) return;
+    this.mayBeOverdue = false;
+    this.overdueTimer = undefined;
+    const [p] = this.withOpen().sort((a, b) => openSince(a) - openSince(b));
+    if (!p) return;
+    if (performance.now() - openSince(p) >= this.options.pollInterval)
+      throw this.failUnacked(p, advice.overdue);
+    this.wakeWhenOverdue(openSince(p));
+  }
+
+  protected override handedOut(p: Partition, base: bigint, by: 'poll' | 'loop'): void {
+    this.last = { p, base, next: p.gapStart, moves: p.moves, by };
+  }
+
+  protected override beginRead(): void {
+    this.giveBackLeft();
+    const p = this.last?.p;
+    this.last = undefined;
+    this.asked.notify();
+    if (this.options.commitInterval && p?.awaitsAck && this.owns(p))
+      throw this.failUnacked(p, advice.read);
+    this.checkOverdue();
+  }
+
+  protected override loopEnded(record: ConsumerRecord | undefined, early: boolean): void {
+    const { last } = this;
+    if (record && last?.base === record.offset && isIn(last.p, record))
+      last.by = early || this.options.commitInterval ? 'left' : 'poll';
+    this.asked.notify();
+  }
+
+  /** Makes the message at which a loop has exited arrive again, unless it was acked. */
+  protected giveBackLeft(): void {
+    if (this.last?.by !== 'left') return;
+    const left = this.lastRead;
+    this.last = undefined;
+    if (left) this.rereadFrom(left.p, left.base);
+  }
+
+  /** Moves a partition back to its first open message at or after an offset, if there is one. */
+  protected rereadFrom(p: Partition, offset: bigint): void {
+    const position = p.open.positionFrom(offset);
+    if (!position) return;
+    this.fetcher.stop(p);
+    p.moveBack(position);
+    this.fetcher.start(p);
+  }
+
+  /** Returns the partitions that have messages for the application to ack. */
+  protected withOpen(): Partition[] {
+    return [...this.toCommit(), ...this.released.values()].filter((p) => p.awaitsAck);
+  }
+
+  /** Moves partitions back to their first open messages. */
+  protected giveBack(partitions: Partition[]): void {
+    for (const p of partitions) {
+      this.fetcher.stop(p);
+      p.move(p.firstOpen);
+      this.fetcher.start(p);
+    }
+    this.asked.notify();
+  }
+
+  /** Gives the open messages back, and returns the error for the first one of a partition. */
+  protected failUnacked(p: Partition, why: readonly [string, string]): PulseError {
+    const error = unfinishedError(p.place, p.firstOpen.offset, why);
+    // The other partitions' open messages belong to running calls.
+    this.giveBack(this.handlerLoop ? [p] : this.withOpen());
+    return error;
+  }
+
+  /** Waits for the handler calls before an offset that have returned and wait for their sends. */
+  protected awaitEarlierCalls(p: Partition, offset: bigint, signal?: AbortSignal): Promise<void> {
+    const ended = (): boolean => !p.sending.values().some((call) => call.next <= offset);
+    return this.asked.until(ended, signal);
+  }
+
+  protected override stopReading(): void {
+    clearTimeout(this.overdueTimer);
+    super.stopReading();
+  }
+}

@@ -1,0 +1,100 @@
+/** The messages of a partition that were delivered and are not finished. */
+
+import type { Position } from './partition.js';
+
+/** Messages with the offsets [base, next) and one leader epoch. */
+export interface OpenRange {
+  base: bigint;
+  next: bigint;
+  before: number; // the leader epoch of the message before base; -1 is unknown
+  readonly epoch: number;
+  readonly since: number; // when they were delivered; 0 except in manual mode
+}
+
+const from = (range: OpenRange, offset: bigint): OpenRange =>
+  offset > range.base ? { ...range, base: offset, before: range.epoch } : { ...range };
+
+/** A set of offsets. Its ranges are sorted, are not empty, and don't overlap. */
+export class OpenSet {
+  private readonly ranges: OpenRange[] = [];
+
+  get first(): Readonly<OpenRange> | undefined {
+    return this.ranges[0];
+  }
+
+  hasBelow(offset: bigint): boolean {
+    const first = this.ranges[0];
+    return first !== undefined && first.base < offset;
+  }
+
+  /** Returns the index of the first range that ends after an offset. */
+  private search(offset: bigint): number {
+    let low = 0;
+    for (let high = this.ranges.length; low < high;) {
+      const middle = (low + high) >> 1;
+      if (offset < (this.ranges[middle]?.next ?? 0n)) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+
+  /** Returns the range that consists of only one message, if the set has that message. */
+  find(offset: bigint): OpenRange | undefined {
+    const range = this.ranges[this.search(offset)];
+    if (!range || offset < range.base) return undefined;
+    return { ...from(range, offset), next: offset + 1n };
+  }
+
+  /** Returns the position of the first message at or after an offset. */
+  positionFrom(offset: bigint): Position | undefined {
+    const range = this.ranges[this.search(offset)];
+    if (!range) return undefined;
+    const { base, before } = from(range, offset);
+    return { offset: base, epoch: before };
+  }
+
+  /** Inserts messages that the set doesn't have. The set takes ownership of the range. */
+  add(range: OpenRange): void {
+    const { ranges } = this;
+    const index = this.search(range.base);
+    const last = index ? ranges[index - 1] : undefined;
+    if (last?.next === range.base && last.epoch === range.epoch && last.since === range.since)
+      last.next = range.next;
+    else if (index === ranges.length) ranges.push(range);
+    else ranges.splice(index, 0, range);
+  }
+
+  /** Deletes the messages in [base, next), and returns whether there were any. */
+  remove(base: bigint, next: bigint): boolean {
+    const { ranges } = this;
+    const start = this.search(base);
+    const head = ranges[start];
+    if (!head || head.base >= next || base >= next) return false;
+    if (base <= head.base && next < head.next) {
+      head.base = next;
+      head.before = head.epoch;
+    } else if (!start && base <= head.base && next === head.next) {
+      ranges.shift();
+    } else {
+      let end = this.search(next);
+      const tail = ranges[end];
+      const kept = head.base < base ? [{ ...head, next: base }] : [];
+      if (tail && tail.base < next) {
+        kept.push(from(tail, next));
+        end++;
+      }
+      ranges.splice(start, end - start, ...kept);
+    }
+    return true;
+  }
+
+  /** Deletes the messages at and after an offset. */
+  removeFrom(offset: bigint): void {
+    this.remove(offset, this.ranges.at(-1)?.next ?? offset);
+  }
+
+  /** Empties the set, and returns its ranges. */
+  clear(): OpenRange[] {
+    return this.ranges.splice(0);
+  }
+}

@@ -1,0 +1,145 @@
+/** Ties sends to handler calls: "Sends from a handler" in docs/protocol/behaviour.md. */
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { setImmediate } from 'node:timers/promises';
+
+import { PulseError, SendsFailedError } from '../errors.js';
+import { Condition } from '../waiting.js';
+import { type Delivery, warnOfFailedSend } from './delivery.js';
+import type { Unreported } from './unreported.js';
+import { Watched } from './watched.js';
+
+const current = new AsyncLocalStorage<HandlerCall | undefined>();
+
+/** Returns the call whose handler is running in this async context. */
+export function runningCall(): HandlerCall | undefined {
+  const call = current.getStore();
+  return call?.returned ? undefined : call;
+}
+
+/** Runs a function whose sends belong to no call. */
+export const outsideCall = <T>(work: () => T): T => current.run(undefined, work);
+
+/** One send of a call. The call reports its failure in place of a flush or close. */
+export class Send {
+  error: unknown;
+  private delivery: Delivery | undefined;
+  private caught = false; // the application handles the rejection of its promise
+  private rejection: unknown; // differs from the error if a signal has ended the wait
+
+  constructor(
+    private readonly sends: Sends,
+    readonly topic: string,
+    readonly unreported: Unreported,
+  ) {}
+
+  /** Whether the producer has buffered the message. */
+  get accepted(): boolean {
+    return this.delivery !== undefined;
+  }
+
+  /** Whether the application has received the error. */
+  get received(): boolean {
+    return this.delivery?.awaited === true || (this.caught && this.rejection === this.error);
+  }
+
+  /** Notes that the producer has buffered the message. */
+  follow(delivery: Delivery): void {
+    this.delivery = delivery;
+    this.sends.admitted();
+    delivery.claim(this);
+  }
+
+  end(error: PulseError | undefined): void {
+    this.error = error;
+    this.sends.ended(error && this);
+  }
+
+  /** Returns the promise for the application, which doesn't have to await it. */
+  watch<T>(promise: Promise<T>): Promise<T> {
+    promise.catch((e: unknown) => {
+      this.rejection = e;
+      if (this.delivery) return;
+      this.error = e;
+      this.sends.admitted();
+      this.sends.ended(this);
+    });
+    return Watched.follow(promise, () => (this.caught = true));
+  }
+}
+
+/** The sends of one call. */
+export class Sends {
+  private queued = 0; // these wait for topic metadata or buffer space
+  private pending = 0;
+  private failed: Send[] = [];
+  private readonly changed = new Condition();
+
+  begin(topic: string, unreported: Unreported): Send {
+    this.queued++;
+    this.pending++;
+    return new Send(this, topic, unreported);
+  }
+
+  admitted(): void {
+    if (!--this.queued) this.changed.notify();
+  }
+
+  ended(failed: Send | undefined): void {
+    if (failed) this.failed.push(failed);
+    if (!--this.pending) this.changed.notify();
+  }
+
+  get succeeded(): boolean {
+    return !this.pending && !this.failed.length;
+  }
+
+  /** Waits until the producers have buffered the messages, so that their buffers limit a loop. */
+  buffered(): Promise<void> | undefined {
+    return this.queued ? this.changed.until(() => !this.queued) : undefined;
+  }
+
+  /** Waits for all results. Returns the first failed send whose error nobody has received. */
+  async failure(): Promise<Send | undefined> {
+    while (this.pending) await this.changed.wait();
+    if (this.failed.length) await setImmediate(); // an error may be on its way to the application
+    this.failed = this.failed.filter((send) => !send.received);
+    return this.failed[0];
+  }
+
+  /** Throws a producer's failures to a flush or close that the handler itself has called. */
+  async report(producer: Unreported): Promise<void> {
+    if (this.failed.length) await setImmediate();
+    const own = this.failed.filter((send) => send.unreported === producer && !send.received);
+    this.failed = this.failed.filter((send) => send.unreported !== producer);
+    if (own[0]) throw new SendsFailedError(own.length, own[0].topic, PulseError.from(own[0].error));
+  }
+
+  /** Makes the next flush or close report the failures, because they can't fail the call. */
+  async leaveToProducers(): Promise<void> {
+    const first = await this.failure();
+    for (const { unreported, topic, error } of this.failed.splice(0))
+      unreported.add(topic, PulseError.from(error), 1);
+    if (first) warnOfFailedSend(first.topic, PulseError.from(first.error));
+  }
+}
+
+/** One call of a handler. */
+export class HandlerCall {
+  returned = false;
+  sends: Sends | undefined; // from the first send on
+
+  run<T>(handler: () => T): T {
+    return current.run(this, handler);
+  }
+
+  beginSend(topic: string, unreported: Unreported): Send {
+    return (this.sends ??= new Sends()).begin(topic, unreported);
+  }
+
+  /** Notes that the handler has returned. Returns its sends, unless all of them have succeeded. */
+  end(): Sends | undefined {
+    this.returned = true;
+    return this.sends?.succeeded ? undefined : this.sends;
+  }
+}

@@ -1,0 +1,26 @@
+/** A promise that reports whether the application handles its rejection. */
+
+import { ignore } from '../waiting.js';
+
+/** `await`, `catch` and `Promise.all` all call the `then` of a subclass. */
+export class Watched<T> extends Promise<T> {
+  #onCatch: () => void = ignore;
+
+  /** Follows a promise. The caller takes care of a rejection that the application ignores. */
+  static follow<T>(promise: Promise<T>, onCatch: () => void): Promise<T> {
+    const watched = new Watched<T>((resolve, reject) => void promise.then(resolve, reject));
+    watched.catch(ignore);
+    watched.#onCatch = onCatch;
+    return watched;
+  }
+
+  override then<A = T, B = never>(
+    onValue?: ((value: T) => A | PromiseLike<A>) | null,
+    onError?: ((reason: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    const next = super.then(onValue, onError) as Watched<A | B>;
+    if (onError) this.#onCatch();
+    else next.#onCatch = this.#onCatch;
+    return next;
+  }
+}

@@ -1,0 +1,44 @@
+/** The error for a message that the application should have acked. */
+
+import { PulseError } from './errors.js';
+import type { TopicPartition } from './records/record.js';
+
+/** Why a message had to be acked, and how to fix the program. */
+export const advice = {
+  read: [
+    'before the next read',
+    'Add consumer.ack(record) after you process or skip it, or use consumer.handle(). To ack later, as with streams or concurrent work, set commitInterval to false',
+  ],
+  overdue: [
+    'within pollInterval',
+    'Add consumer.ack(record) after you process or skip it, or use consumer.handle()',
+  ],
+  handler: ['before a handler was started', 'Add consumer.ack(records) after your work'],
+  commit: [
+    'before the commit of a later message',
+    'Add consumer.ack(records) for the earlier messages, or use consumer.handleBatches()',
+  ],
+  rewind: [
+    'before its partition moved back',
+    'Discard the messages that you got before a seek, an abort or an UNFINISHED error',
+  ],
+  transaction: [
+    'before a transaction that acks a later message',
+    'Add tx.ack(record, consumer) for each message',
+  ],
+  job: [
+    'before the next read',
+    'Add job.ack() after your work, or use worker.handle() or worker.writeTo(). To ack later, use worker.messages({ autoAck: false })',
+  ],
+} as const;
+
+export function unfinishedError(
+  { topic, partition }: TopicPartition,
+  offset: bigint,
+  [when, fix]: readonly [string, string],
+): PulseError {
+  return new PulseError(
+    'UNFINISHED',
+    `${topic}/${partition} offset ${String(offset)} was not acked ${when}, and will be redelivered. ${fix}`,
+  );
+}

@@ -1,0 +1,129 @@
+// A handler call includes its sends, however the application treats their promises.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+
+import { connect, type ConsumerRecord, type Producer } from 'pulsemq';
+
+import { calls } from '../src/protocol/tables.js';
+import { ignore } from '../src/waiting.js';
+import { startBroker } from './broker.js';
+import { join } from './group.js';
+import { commits } from './topic.js';
+
+const broker = await startBroker();
+const client = await connect(broker.address, { onError: ignore });
+after(() => client.close().then(broker.stop));
+
+for (const topic of ['in', 'out']) await client.admin.createTopic(topic, { partitions: 1 });
+for (let i = 0; i < 3; i++) await client.producer().send('in', 'v');
+
+const large = Buffer.alloc(2 << 20);
+const tooLarge = { code: 'BATCH_TOO_LARGE' };
+
+/** Each handler makes a send that fails. The error is the call's, unless the handler receives it. */
+const handlers: Record<string, [(producer: Producer) => unknown, object?]> = {
+  'drops a send': [(p) => void p.send('out', large), tooLarge],
+  'returns a send': [(p) => p.send('out', large), tooLarge],
+  'awaits only a submit': [(p) => p.submit('out', large), tooLarge],
+  'drops a submit that is refused': [
+    (p) => void p.submit('out', 'v', { partition: 9 }),
+    { code: 'INVALID_PARTITION' },
+  ],
+  'drops a value that cannot be serialized': [
+    () => void client.producer('out').send(large),
+    { message: /cannot represent/ },
+  ],
+  'stops waiting': [
+    async (p) => {
+      await p.send('out', 'v');
+      const stop = new AbortController();
+      const sent = p.send('out', large, { signal: stop.signal });
+      stop.abort();
+      await sent.catch(ignore);
+    },
+    tooLarge,
+  ],
+  flushes: [(p) => p.submit('out', large).then(() => p.flush()), { code: 'SENDS_FAILED' }],
+  'catches a send': [(p) => p.send('out', large).catch(ignore)],
+  'catches a chain later': [(p) => void p.send('out', large).then(ignore).catch(ignore)],
+  'catches a result': [async (p) => (await p.submit('out', large)).result().catch(ignore)],
+  'catches a flush': [(p) => p.submit('out', large).then(() => p.flush().catch(ignore))],
+};
+
+for (const [name, [handler, error]] of Object.entries(handlers)) {
+  const group = name.replaceAll(' ', '-');
+  void test(`a handler that ${name} ${error ? 'fails' : 'succeeds'}`, async () => {
+    const producer = client.producer();
+    const consumer = client.groupConsumer(group, 'in');
+    const stop = new AbortController();
+    const handling = consumer.handle(({ offset }) => {
+      if (offset === 2n) stop.abort();
+      return offset === 1n ? handler(producer) : undefined;
+    }, stop);
+    await (error ? assert.rejects(handling, error) : handling);
+    await producer.close();
+    if (error) assert.equal((await consumer.poll())[0]?.offset, 1n);
+    await consumer.close();
+    assert.equal((await client.admin.groupOffsets(group))[0]?.committed, error ? 1n : 3n);
+  });
+}
+
+const leftToFlush: Record<string, (send: () => void, ack: () => unknown) => unknown> = {
+  'acks its job': (send, ack) => [send, ack].map((step) => step()),
+  throws: (send) => {
+    send();
+    throw new Error('failed');
+  },
+  'has returned': (send) => void setImmediate().then(send),
+};
+
+for (const [name, handler] of Object.entries(leftToFlush)) {
+  void test(`a flush reports the failed send of a handler that ${name}`, async () => {
+    const producer = client.producer();
+    await producer.send('out', 'v');
+    await using worker = client.queueConsumer(name.replaceAll(' ', '-'), 'in');
+    const stop = new AbortController();
+    await worker.handle((job) => {
+      stop.abort();
+      return handler(
+        () => void producer.submit('out', large),
+        () => job.ack(),
+      );
+    }, stop);
+    await setImmediate();
+    await assert.rejects(producer.flush(), { code: 'SENDS_FAILED', count: 1 });
+  });
+}
+
+for (const how of ['commitRecord', 'transact'] as const) {
+  void test(`${how} waits for the sends of earlier calls`, async () => {
+    const producer = client.producer();
+    await using consumer = client.groupConsumer(how, 'in');
+    const stop = new AbortController();
+    const commit = (record: ConsumerRecord): Promise<void> =>
+      how === 'transact'
+        ? client.transact((tx) => tx.ack(record, consumer))
+        : consumer.commitRecord(record);
+    await consumer.handle(async (record) => {
+      if (record.offset < 2n) return void producer.submit('out', 'v');
+      await commit(record);
+      stop.abort();
+    }, stop);
+    assert.equal((await client.admin.groupOffsets(how))[0]?.committed, 3n);
+  });
+}
+
+void test("a full producer's buffer limits the calls that wait for sends", async (t) => {
+  const { nodes, group } = await join(t, [50]);
+  nodes.on(calls.produce, () => undefined);
+  const producer = nodes.client.producer({ bufferBytes: 2500 });
+  let count = 0;
+  const handler = (): void => {
+    count++;
+    void producer.submit('t', Buffer.alloc(1000), { partition: 0 });
+  };
+  group.handle(handler).catch(ignore);
+  await nodes.run(1100);
+  assert.deepEqual([count, commits(nodes)], [4, []]);
+});
