@@ -4,7 +4,7 @@ import { toOffset } from './defaults.js';
 import { PulseError } from './errors.js';
 import { checkOptions } from './known-options.js';
 import { resendIfRejected, Rotation } from './net/admin-requests.js';
-import { type Cluster, placeIn, type Topic } from './net/cluster.js';
+import { type Cluster, type Place, placeIn, type Topic } from './net/cluster.js';
 import type { Call, Connection } from './net/connection.js';
 import { checkCoverage, leadersOf } from './net/coverage.js';
 import type { Start } from './options.js';
@@ -13,6 +13,7 @@ import type { DescribeGroupResponse } from './protocol/describe-group.js';
 import type { QueuePartition } from './protocol/describe-queue.js';
 import type { DescribeTopicResponse } from './protocol/describe-topic.js';
 import type { FetchOffsetsResult } from './protocol/fetch-offsets.js';
+import { GroupKind } from './protocol/join-group.js';
 import type { ListedGroup } from './protocol/list-groups.js';
 import { type MetadataTopic, TopicSelection } from './protocol/metadata.js';
 import type { Coverage, TopicConfig } from './protocol/shared.js';
@@ -405,7 +406,7 @@ export class Admin {
 
   /**
    * Resets a group's committed offsets, by partition. The group must have no members unless `force`
-   * is set, which removes them first.
+   * is set, which removes them first. A queue group must already consume the topic.
    */
   async seekGroup(
     group: string,
@@ -420,6 +421,7 @@ export class Admin {
       ...placeIn(found, Number(number)),
       offset: toOffset(offset),
     }));
+    if (wanted[0]) await this.checkSeekable(group, wanted[0]);
     // Twice does no harm.
     const fence = await this.retry(() =>
       this.cluster.askCoordinator(calls.fenceGroup, { group, force }),
@@ -432,6 +434,25 @@ export class Admin {
       };
       await this.resend(() => this.cluster.withLeader('produce', place, commit));
     }
+  }
+
+  /** An offset alone doesn't attach a queue group to a topic, so retention could delete its jobs. */
+  private async checkSeekable(group: string, place: Place): Promise<void> {
+    const described = await this.describeGroup(group).catch((e: unknown) => {
+      if (PulseError.from(e).code !== 'UNKNOWN_GROUP') throw e;
+    });
+    if (described?.kind !== GroupKind.queue) return;
+    // Its own leader is asked first, so that a partition can be reset while another is offline.
+    const request = { group, all: true, items: [] };
+    const { items } = await this.retry(() =>
+      this.cluster.withLeader('produce', place, (live) => live.ask(calls.describeQueue, request)),
+    );
+    const inTopic = ({ topicId }: QueuePartition): boolean => topicId === place.topicId;
+    if (items.some(inTopic) || (await this.describeQueue(group)).some(inTopic)) return;
+    throw new PulseError(
+      'INVALID_REQUEST',
+      `queue group "${group}" does not consume topic "${place.topic}"; add it first with createQueue`,
+    );
   }
 
   /** Deletes a group and its committed offsets. The group must have no members. */

@@ -23,6 +23,8 @@ import { Backoff, Condition, followRedirects, ignore, limited, race, retry } fro
 export const timeToClose = (deadline: number): number =>
   Math.max(deadline - performance.now(), 1000);
 
+const groupBackoff = (): Backoff => new Backoff(50, 2000);
+
 const wasRemoved = (e: PulseError): boolean =>
   e.code === 'UNKNOWN_MEMBER' || e.code === 'UNKNOWN_GROUP';
 
@@ -40,7 +42,7 @@ export interface Owner {
   /** Receives the earliest time at which the broker can end the session. */
   renewed?(sessionEnds: number): void;
   /** Returns why the member has to leave until the application continues, if it has to. */
-  stuck(): string | undefined;
+  stuck?(): string | undefined;
 }
 
 export class Member {
@@ -52,7 +54,7 @@ export class Member {
   private readonly changed = new Condition();
   private readonly closing = new AbortController();
   private readonly recovery: Recovery;
-  private readonly rejoinBackoff = new Backoff();
+  private readonly rejoinBackoff = groupBackoff();
   private readonly fenced: Assignment = new Map(); // lost since the last heartbeat was sent
   private hasJoined = false;
   private leaving: Promise<unknown> | undefined; // the last LEAVE_GROUP
@@ -111,8 +113,8 @@ export class Member {
       this.join.memberId = randomUUID();
       try {
         if (this.options.start === 'latest')
-          await retry(() => this.known.survey(this.join), Infinity, signal, this.retries);
-        await this.live(await retry(join, Infinity, signal, this.retries), signal);
+          await retry(() => this.known.survey(this.join), Infinity, signal, this.retries, groupBackoff());
+        await this.live(await retry(join, Infinity, signal, this.retries, groupBackoff()), signal);
       } catch (thrown) {
         const e = PulseError.from(thrown);
         if (wasRemoved(e)) this.joining = undefined;
@@ -123,7 +125,7 @@ export class Member {
       await this.owner.loseAll(undefined);
       await this.leave(false, this.join.sessionTimeoutMs);
       do await this.rejoinBackoff.wait(undefined, signal);
-      while (!closed() && this.owner.stuck());
+      while (!closed() && this.owner.stuck?.());
     }
   }
 
@@ -184,7 +186,7 @@ export class Member {
     this.applyAll(membership.signal).catch(ignore);
     try {
       for (;;) {
-        const reason = this.owner.stuck();
+        const reason = this.owner.stuck?.();
         if (reason) {
           this.warnOfLeaving(`leaving the consumer group "${this.join.group}" because ${reason}`);
           return;
@@ -230,7 +232,7 @@ export class Member {
       return this.renew(this.cluster.askCoordinator(calls.heartbeat, request, request.waitMs));
     };
     // After a session without an answer others may have everything.
-    this.newest = (await retry(attempt, session, signal, this.retries)).assignment ?? this.newest;
+    this.newest = (await retry(attempt, session, signal, this.retries, groupBackoff())).assignment ?? this.newest;
     this.recovery.worked();
     this.rejoinBackoff.reset();
     this.changed.notify();

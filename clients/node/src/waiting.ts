@@ -186,9 +186,9 @@ export function retry<T>(
   ms: number,
   outer?: AbortSignal,
   retries: (e: PulseError, backoff: Backoff) => boolean = (e) => e.retriable,
+  backoff = new Backoff(),
 ): Promise<T> {
   const repeat = async (signal: AbortSignal): Promise<T> => {
-    const backoff = new Backoff();
     let cause: PulseError | undefined;
     while (!signal.aborted) {
       try {

@@ -10,8 +10,10 @@ const readers: Record<string, (group: GroupConsumer, work: () => void) => Promis
   handle: (group, work) => group.handle(work),
   handleBatches: (group, work) => group.handleBatches(work, { batchSize: 1 }),
   'for await': async (group, work) => {
-    const records = group.records();
-    while (!(await records.next()).done) work();
+    for await (const record of group) {
+      work();
+      group.ack(record);
+    }
   },
 };
 

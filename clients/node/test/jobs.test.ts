@@ -135,6 +135,16 @@ void test("an undecodable job is released if its group's settings can't be read"
   assert.equal(settle.mock.calls[0]?.arguments[0], Settlement.release);
 });
 
+void test('a queue group is reset only in a topic that it consumes', async () => {
+  await admin.createQueue('attached', { partitions: 1 });
+  await admin.createTopic('foreign', { partitions: 1 });
+  await admin.seekGroup('attached', 'attached', { 0: 0 });
+  await assert.rejects(admin.seekGroup('attached', 'foreign', { 0: 0 }), {
+    code: 'INVALID_REQUEST',
+    message: /does not consume topic "foreign"/,
+  });
+});
+
 void test('a job is found by its position or ID', async () => {
   await failJobs('d');
   const dead = await admin.findJob({ topic: 'd', id: '1' });

@@ -46,8 +46,9 @@ void test('the package is installed and used', async (t) => {
       '0n two chairs',
       'booked 20 euros',
       'inserted /home',
-      'sent to anna in attempt 2',
+      'counted /home',
       'sent to anna',
+      'sent to anna in attempt 2',
       'billed two chairs',
     ],
   );

@@ -88,23 +88,20 @@ void test('a member rejoins if a partition that it has lost stays assigned', asy
   assert.equal(nodes.sent(calls.joinGroup).length, 2);
 });
 
-void test('a worker leaves when an error ends handle, and rejoins for the next call', async (t) => {
+void test("a worker's handler loop logs a temporary error, and continues", async (t) => {
   const [nodes] = await start(t, 4);
-  warnings(t);
+  const log = warnings(t);
   nodes.on(calls.heartbeat, () => ({}));
   nodes.on(calls.lease, () => ({ errors: [] }));
   const heal = nodes.refuse(calls.lease, 'NOT_ALLOWED');
   const worker = nodes.client.queueConsumer('q', 't');
-  await assert.rejects(nodes.finish(worker.handle(ignore)), { code: 'NOT_ALLOWED' });
-  heal();
-  await nodes.run(100);
-  assert.deepEqual(
-    [nodes.sent(calls.joinGroup).length, nodes.sent(calls.leaveGroup).length],
-    [1, 1],
-  );
-  nodes.resetLog();
   const handled = worker.handle(ignore);
-  await nodes.run(400);
+  await nodes.run(100);
+  assert.match(log.join(), /NOT_ALLOWED/);
+  heal();
+  nodes.resetLog();
+  await nodes.run(2100);
+  assert.equal(nodes.sent(calls.leaveGroup).length, 0);
   assert.equal(nodes.sent(calls.lease).flatMap((s) => s.request.add).length, 4);
   await nodes.finish(Promise.all([handled, worker.close()]));
 });

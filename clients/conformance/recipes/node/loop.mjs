@@ -9,6 +9,7 @@ process.once('SIGTERM', () => stop.abort());
 try {
   for await (const record of consumer.records({ signal: stop.signal })) {
     await sink.work(record.value);
+    consumer.ack(record);
   }
 } finally {
   await client.close();

@@ -166,7 +166,7 @@ export class GroupConsumer extends HandingOver {
       await this.handlerLoop.run();
     } finally {
       this.handlerLoop = undefined;
-      if (!this.closed) this.giveBack(this.withOpen()); // of the calls whose sends have failed
+      this.giveBack(this.withOpen()); // of abandoned calls, and of those whose sends have failed
       this.turnEnds = performance.now(); // the poll interval starts now
     }
   }

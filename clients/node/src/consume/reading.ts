@@ -96,9 +96,12 @@ export abstract class Reading {
    * Iterates over messages until the consumer is closed or the signal aborts. A problem with one
    * partition throws a PartitionError, after which you can start a new loop.
    */
-  async *records(options: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
+  records(options: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
     checkOptions.records(options);
-    const { signal } = options;
+    return this.loop(options.signal);
+  }
+
+  private async *loop(signal: AbortSignal | undefined): AsyncGenerator<ConsumerRecord, void> {
     this.checkRead?.();
     this.loops++;
     let record: ConsumerRecord | undefined;

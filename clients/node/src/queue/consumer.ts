@@ -31,7 +31,6 @@ export class QueueConsumer {
   private readonly leases: Leases;
   private readonly member: Member;
   private failure: PulseError | undefined;
-  private abandoned = false; // an error has ended handle, and nothing has polled since
   private turnEnds = 0;
   private ending: Promise<void> | undefined;
 
@@ -57,10 +56,6 @@ export class QueueConsumer {
         this.leases.stop();
       },
       report: this.leases.report.bind(this.leases),
-      stuck: () =>
-        this.abandoned && !this.leases.running.size && !this.leases.arrived.hasWaiters
-          ? 'an error has ended handle(); call it again to rejoin'
-          : undefined,
     });
     cluster.users.add(this);
   }
@@ -77,8 +72,6 @@ export class QueueConsumer {
       this.turnEnds = performance.now() + turnMax;
     }
     while (!this.ending && !signal?.aborted) {
-      if (this.abandoned) this.leases.errors.length = 0; // old errors must not end the new loop
-      this.abandoned = false;
       const error = this.leases.errors.shift() ?? this.failure;
       if (error) throw error;
       const message = this.leases.take();
@@ -137,8 +130,8 @@ export class QueueConsumer {
    * has returned and its sends are stored. It is retried if the handler throws, or if a send fails
    * that the handler hasn't awaited.
    *
-   * If the broker stops a partition or the worker, this waits for the running handlers and rejects.
-   * The worker then leaves its group. If the error is `temporary`, you can call `handle` again.
+   * Temporary errors are logged, and don't end the loop. After an error that ends the worker, this
+   * waits for the running handlers and rejects.
    */
   async handle(
     handler: (message: QueueMessage) => unknown,
@@ -146,27 +139,27 @@ export class QueueConsumer {
   ): Promise<void> {
     rejectGenerator(handler);
     checkOptions.handle(options);
-    const failed = new AbortController();
-    const signal = AbortSignal.any([failed.signal, options.signal ?? failed.signal]);
-    const slot = (): Promise<void> =>
-      this.work(handler, signal).catch((e: unknown) => {
-        failed.abort(e);
-      });
-    await Promise.all(Array.from({ length: this.leases.options.concurrency }, slot));
-    if (!failed.signal.aborted) return;
-    this.abandoned = true;
-    throw failed.signal.reason;
+    const slots = Array.from({ length: this.leases.options.concurrency }, () => this.work(handler, options.signal));
+    for (const result of await Promise.allSettled(slots))
+      if (result.status === 'rejected') throw result.reason;
   }
 
   /** Handles one job at a time. It returns once the sends of its calls have ended too. */
-  private async work(handler: Handler, signal: AbortSignal): Promise<void> {
+  private async work(handler: Handler, signal: AbortSignal | undefined): Promise<void> {
     const { leases, cluster } = this;
     const options = { signal };
     const sendsEnded = new Condition();
     let sending = 0;
     try {
-      for (let job; (job = await this.poll(options));) {
-        const message = job;
+      for (;;) {
+        let message: QueueMessage | undefined;
+        try {
+          message = await this.poll(options);
+        } catch (e) {
+          if (this.failure || !PulseError.from(e).temporary) throw e;
+          continue; // it is already logged
+        }
+        if (!message) return;
         const pulsemqCall = async (): Promise<void> => {
           rejectGenerated(await handler(message));
         };
