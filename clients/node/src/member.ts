@@ -113,7 +113,13 @@ export class Member {
       this.join.memberId = randomUUID();
       try {
         if (this.options.start === 'latest')
-          await retry(() => this.known.survey(this.join), Infinity, signal, this.retries, groupBackoff());
+          await retry(
+            () => this.known.survey(this.join),
+            Infinity,
+            signal,
+            this.retries,
+            groupBackoff(),
+          );
         await this.live(await retry(join, Infinity, signal, this.retries, groupBackoff()), signal);
       } catch (thrown) {
         const e = PulseError.from(thrown);
@@ -232,7 +238,9 @@ export class Member {
       return this.renew(this.cluster.askCoordinator(calls.heartbeat, request, request.waitMs));
     };
     // After a session without an answer others may have everything.
-    this.newest = (await retry(attempt, session, signal, this.retries, groupBackoff())).assignment ?? this.newest;
+    this.newest =
+      (await retry(attempt, session, signal, this.retries, groupBackoff())).assignment ??
+      this.newest;
     this.recovery.worked();
     this.rejoinBackoff.reset();
     this.changed.notify();

@@ -70,7 +70,10 @@ for (const [name, [handler, error]] of Object.entries(handlers)) {
 }
 
 const leftToFlush: Record<string, (send: () => void, ack: () => unknown) => unknown> = {
-  'acks its job': (send, ack) => [send, ack].map((step) => step()),
+  'acks its job': (send, ack) => {
+    send();
+    return ack();
+  },
   throws: (send) => {
     send();
     throw new Error('failed');

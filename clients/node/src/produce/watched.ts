@@ -18,9 +18,9 @@ export class Watched<T> extends Promise<T> {
     onValue?: ((value: T) => A | PromiseLike<A>) | null,
     onError?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    const next = super.then(onValue, onError) as Watched<A | B>;
+    const next = super.then(onValue, onError);
     if (onError) this.#onCatch();
-    else next.#onCatch = this.#onCatch;
+    else if (next instanceof Watched) next.#onCatch = this.#onCatch;
     return next;
   }
 }

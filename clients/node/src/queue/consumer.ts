@@ -139,7 +139,9 @@ export class QueueConsumer {
   ): Promise<void> {
     rejectGenerator(handler);
     checkOptions.handle(options);
-    const slots = Array.from({ length: this.leases.options.concurrency }, () => this.work(handler, options.signal));
+    const slots = Array.from({ length: this.leases.options.concurrency }, () =>
+      this.work(handler, options.signal),
+    );
     for (const result of await Promise.allSettled(slots))
       if (result.status === 'rejected') throw result.reason;
   }
