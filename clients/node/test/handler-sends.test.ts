@@ -69,6 +69,25 @@ for (const [name, [handler, error]] of Object.entries(handlers)) {
   });
 }
 
+void test('a failed send retries only its own job, among concurrent ones', async () => {
+  await client.admin.createTopic('jobs', { partitions: 1, config: { 'queue.backoff.ms': '1' } });
+  const producer = client.producer();
+  for (const value of '012') await producer.send('jobs', value);
+  const worker = client.queueConsumer('jobs', 'jobs', { concurrency: 3 });
+  const allRunning = Promise.withResolvers<undefined>();
+  const seen: string[] = [];
+  await worker.handle(async ({ value, attempt }) => {
+    const label = `${String(value)}:${attempt}`;
+    if (seen.push(label) === 3) allRunning.resolve(undefined);
+    await allRunning.promise;
+    void producer.send('out', label === '1:1' ? large : value);
+    if (attempt === 2) void worker.close();
+  });
+  await Promise.all([worker.close(), producer.close()]);
+  assert.deepEqual(seen.sort(), ['0:1', '1:1', '1:2', '2:1']);
+  assert.equal((await client.admin.describeQueue('jobs'))[0]?.lowOffset, 3n);
+});
+
 const leftToFlush: Record<string, (send: () => void, ack: () => unknown) => unknown> = {
   'acks its job': (send, ack) => {
     send();

@@ -19,6 +19,7 @@ interface LastRead {
   readonly p: Partition;
   readonly base: bigint;
   readonly next: bigint;
+  readonly record: ConsumerRecord | undefined; // the only one, in a loop
   readonly moves: number; // the partition's at that time
   /** 'left' means that the loop has exited. The message can still be acked until the next read. */
   by: 'poll' | 'loop' | 'left';
@@ -45,7 +46,9 @@ export abstract class Acking extends Committing {
    */
   ack(records: ConsumerRecord | readonly ConsumerRecord[]): void {
     if ('offset' in records) {
-      this.finish(this.partitionOf(records), records.offset, records.offset + 1n);
+      const { last } = this;
+      if (records === last?.record && !last.p.held) this.finish(last.p, last.base, last.next);
+      else this.finish(this.partitionOf(records), records.offset, records.offset + 1n);
       return;
     }
     let p: Partition | undefined;
@@ -113,8 +116,9 @@ export abstract class Acking extends Committing {
     this.wakeWhenOverdue(openSince(p));
   }
 
-  protected override handedOut(p: Partition, base: bigint, by: 'poll' | 'loop'): void {
-    this.last = { p, base, next: p.gapStart, moves: p.moves, by };
+  protected override handedOut(p: Partition, first: ConsumerRecord, by: 'poll' | 'loop'): void {
+    const record = by === 'loop' ? first : undefined;
+    this.last = { p, base: first.offset, next: p.gapStart, record, moves: p.moves, by };
   }
 
   protected override beginRead(): void {
@@ -129,7 +133,7 @@ export abstract class Acking extends Committing {
 
   protected override loopEnded(record: ConsumerRecord | undefined, early: boolean): void {
     const { last } = this;
-    if (record && last?.base === record.offset && isIn(last.p, record))
+    if (record && last?.record === record)
       last.by = early || this.options.commitInterval ? 'left' : 'poll';
     this.asked.notify();
   }
@@ -176,7 +180,7 @@ export abstract class Acking extends Committing {
 
   /** Waits for the handler calls before an offset that have returned and wait for their sends. */
   protected awaitEarlierCalls(p: Partition, offset: bigint, signal?: AbortSignal): Promise<void> {
-    const ended = (): boolean => !p.sending.values().some((call) => call.next <= offset);
+    const ended = (): boolean => !p.sending.first || p.sending.first > offset;
     return this.asked.until(ended, signal);
   }
 

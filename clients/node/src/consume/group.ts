@@ -261,7 +261,7 @@ export class GroupConsumer extends HandingOver {
   async commitRecord(record: ConsumerRecord): Promise<void> {
     const { offset } = record;
     const p = this.partitionOf(record);
-    if (p?.sending.size) await this.awaitEarlierCalls(p, offset);
+    if (p?.sending.first) await this.awaitEarlierCalls(p, offset);
     if (!p?.located || p !== this.partitionOf(record))
       throw new PulseError('STALE_EPOCH', "the message's partition was reassigned");
     if (p.acks.blocked) throw blockedError(record);

@@ -5,12 +5,12 @@ import { setImmediate } from 'node:timers/promises';
 import { PartitionError, PulseError } from '../errors.js';
 import { rejectGenerated } from '../known-options.js';
 import { topicGone } from '../net/cluster.js';
-import { HandlerCall, type Sends } from '../produce/handler-sends.js';
+import { HandlerCall, outsideCall, type Sends } from '../produce/handler-sends.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { warn } from '../thrown.js';
 import { Condition, turnMax } from '../waiting.js';
 import { warnOfHungCalls } from './group-warnings.js';
-import type { Handler, HandlerContext } from './handlers.js';
+import type { Handler } from './handlers.js';
 import type { Partition } from './partition.js';
 import { keyOf } from './reading.js';
 
@@ -55,7 +55,8 @@ interface Run {
 export class HandlerLoop {
   private readonly runs = new Map<string, Run>(); // by keyOf the partition
   private readonly hung = new Map<string, Run>(); // these keep a slot, but not their partition
-  private readonly sending = new Set<{ p: Partition; next: bigint }>(); // calls that have returned
+  private sendingCalls = 0; // they have returned, and wait for their sends
+  private readonly sending = new Set<Partition>(); // the partitions of those calls
   private readonly runEnded = new Condition();
   private readonly failed = new AbortController();
   private readonly stop: AbortSignal;
@@ -85,7 +86,7 @@ export class HandlerLoop {
 
   /** The partitions of those calls. */
   get unfinished(): Partition[] {
-    return [...new Set([...this.running, ...this.sending.values().map((call) => call.p)])];
+    return [...new Set([...this.running, ...this.sending])];
   }
 
   private all(): Run[] {
@@ -146,7 +147,7 @@ export class HandlerLoop {
       if (this.runs.has(key)) continue; // it was lost and regained during a call
       const run = { p, moves: p.moves, calledAt: performance.now(), cancel: new AbortController() };
       this.runs.set(key, run);
-      void this.work(run);
+      void outsideCall(() => this.work(run));
     }
     await this.runEnded.until(() => !this.hasCalls || this.abandoned);
     if (this.failure) throw this.failure.error;
@@ -189,20 +190,21 @@ export class HandlerLoop {
         const batch = records.slice(finished, finished + this.handler.size());
         const end = finished + batch.length; // the handler may change its array
         const base = batch[0]?.offset ?? 0n;
-        const next = (batch.at(-1)?.offset ?? 0n) + 1n;
-        call = new HandlerCall();
-        rejectGenerated(await this.start(call, batch, context));
+        const next = (records[end - 1]?.offset ?? 0n) + 1n;
+        call = HandlerCall.enter();
+        rejectGenerated(await this.handler.call(batch, context));
         const sends = call.end();
         call = undefined;
         finished = end;
         if (sends) {
-          void this.awaitSends(run, base, next, sends);
-          await sends.buffered();
-          while (this.sending.size >= sendingMax) await this.runEnded.wait();
+          this.awaitSends(run, base, next, sends);
+          if (!sends.buffered) await sends.untilBuffered();
+          while (this.sendingCalls >= sendingMax) await this.runEnded.wait();
         } else {
           this.finish(run, base, next);
         }
-        await this.endCall(run);
+        const turn = this.endCall(run);
+        if (turn) await turn;
         if (run.calledAt - began >= runMsMax) break;
       }
     } catch (e) {
@@ -221,28 +223,26 @@ export class HandlerLoop {
     this.runEnded.notify();
   }
 
-  private start(call: HandlerCall, batch: ConsumerRecord[], context: HandlerContext): unknown {
-    return call.run(() => this.handler.call(batch, context));
-  }
-
   private finish({ p, moves, cancel }: Run, base: bigint, next: bigint): void {
-    if (!cancel.signal.aborted && p.moves === moves) this.source.finish(p, base, next);
+    if (!cancel.signal.aborted && !this.abandoned && p.moves === moves) this.source.finish(p, base, next);
   }
 
   /** Keeps the records of a call that has returned open until its sends are stored. */
-  private async awaitSends(run: Run, base: bigint, next: bigint, sends: Sends): Promise<void> {
+  private awaitSends(run: Run, base: bigint, next: bigint, sends: Sends): void {
     const { p } = run;
-    const call = { p, next };
-    this.sending.add(call);
-    p.sending.add(call);
-    const failure = await sends.failure();
-    if (this.abandoned || !this.source.owns(p)) void sends.leaveToProducers();
-    else if (failure) this.fail(failure.error);
-    else this.finish(run, base, next);
-    this.sending.delete(call);
-    p.sending.delete(call);
-    this.source.sendsEnded();
-    this.runEnded.notify();
+    if (!p.sending.first) this.sending.add(p);
+    const link = p.sending.push(next);
+    this.sendingCalls++;
+    sends.whenEnded((failure) => {
+      if (!failure) this.finish(run, base, next);
+      else if (this.abandoned || !this.source.owns(p)) void sends.leaveToProducers();
+      else this.fail(failure.error);
+      p.sending.remove(link);
+      if (!p.sending.first) this.sending.delete(p);
+      this.sendingCalls--;
+      this.source.sendsEnded();
+      this.runEnded.notify();
+    });
   }
 
   private sizeRuns(count: number, ms: number): void {

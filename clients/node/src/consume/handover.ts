@@ -73,7 +73,7 @@ export abstract class HandingOver extends Acking {
   private isInUse(p: Partition): boolean {
     // A regained partition is also busy while it waits for a canceled call, which doesn't count.
     if (this.handlerLoop)
-      return p.sending.size > 0 || (p.busy && this.handlerLoop.running.includes(p));
+      return !!p.sending.first || (p.busy && this.handlerLoop.running.includes(p));
     if (!p.awaitsAck) return false;
     const last = this.lastRead?.p === p ? this.lastRead : undefined;
     // The callback can write and ack the messages of earlier reads.

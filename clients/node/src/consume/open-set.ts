@@ -56,6 +56,10 @@ export class OpenSet {
   /** Inserts messages that the set doesn't have. The set takes ownership of the range. */
   add(range: OpenRange): void {
     const { ranges } = this;
+    if (!ranges.length) {
+      ranges.push(range);
+      return;
+    }
     const index = this.search(range.base);
     const last = index ? ranges[index - 1] : undefined;
     if (last?.next === range.base && last.epoch === range.epoch && last.since === range.since)
@@ -67,24 +71,31 @@ export class OpenSet {
   /** Deletes the messages in [base, next), and returns whether there were any. */
   remove(base: bigint, next: bigint): boolean {
     const { ranges } = this;
+    const first = ranges[0];
+    if (base === first?.base) {
+      // Acks usually come in order.
+      if (next === first.next) {
+        if (ranges.length === 1) ranges.pop(); // unlike shift, this keeps the array's memory
+        else ranges.shift();
+        return true;
+      }
+      if (next < first.next && next > base) {
+        first.base = next;
+        first.before = first.epoch;
+        return true;
+      }
+    }
     const start = this.search(base);
     const head = ranges[start];
     if (!head || head.base >= next || base >= next) return false;
-    if (base <= head.base && next < head.next) {
-      head.base = next;
-      head.before = head.epoch;
-    } else if (!start && base <= head.base && next === head.next) {
-      ranges.shift();
-    } else {
-      let end = this.search(next);
-      const tail = ranges[end];
-      const kept = head.base < base ? [{ ...head, next: base }] : [];
-      if (tail && tail.base < next) {
-        kept.push(from(tail, next));
-        end++;
-      }
-      ranges.splice(start, end - start, ...kept);
+    let end = this.search(next);
+    const tail = ranges[end];
+    const kept = head.base < base ? [{ ...head, next: base }] : [];
+    if (tail && tail.base < next) {
+      kept.push(from(tail, next));
+      end++;
     }
+    ranges.splice(start, end - start, ...kept);
     return true;
   }
 

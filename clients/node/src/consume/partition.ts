@@ -24,8 +24,8 @@ export class Partition {
   position = this.next; // to be returned
   readonly open = new OpenSet(); // stays empty without a group
   moves = 0; // counts the moves that have discarded all open records
-  /** The handler calls that have returned and wait for their sends, oldest first. */
-  readonly sending = new Set<{ next: bigint }>();
+  /** The end offset of each handler call that has returned and waits for its sends. */
+  readonly sending = new Fifo<bigint>();
   gapStart = -1n; // there are no records from this offset to the position
   start = this.next; // where a group without a committed offset began
   committed = -1n;

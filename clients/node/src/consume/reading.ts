@@ -72,8 +72,8 @@ export abstract class Reading {
   /** Opens consecutive records, before the position moves past them. */
   protected opened?(p: Partition, base: bigint, next: bigint, epoch: number): void;
 
-  /** Notes that a read returns a partition's records from an offset up to its position. */
-  protected handedOut?(p: Partition, base: bigint, by: 'poll' | 'loop'): void;
+  /** Notes that a read returns a partition's records from one record up to its position. */
+  protected handedOut?(p: Partition, first: ConsumerRecord, by: 'poll' | 'loop'): void;
 
   /** Receives a loop's current record. `early` means that the application has exited the loop. */
   protected loopEnded?(record: ConsumerRecord | undefined, early: boolean): void;
@@ -141,7 +141,7 @@ export abstract class Reading {
       const p = this.inbox.current;
       if (!p) continue; // it was sought, paused or given up since
       const records = this.combine(p, count, count);
-      if (records[0]) this.handedOut?.(p, records[0].offset, 'poll');
+      if (records[0]) this.handedOut?.(p, records[0], 'poll');
       this.pollLimit?.returned(records.length);
       for (const record of records) this.cluster.received(record, this.group);
       return records;
@@ -176,7 +176,7 @@ export abstract class Reading {
     if (!p || performance.now() >= Math.min(this.turnEnds, this.sessionEnds)) return undefined;
     const record = this.inbox.pop();
     if (!record) return undefined;
-    this.handedOut?.(p, record.offset, 'loop');
+    this.handedOut?.(p, record, 'loop');
     this.cluster.received(record, this.group);
     return record;
   }

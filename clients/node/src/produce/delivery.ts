@@ -46,7 +46,7 @@ export class Outcome {
   /** By index: the offset of the first record with its id. */
   readonly duplicates = new Map<number, bigint>();
   private readonly parts: Part[] = []; // there are several if the batch was split
-  private claimants: Map<number, Claimant> | undefined; // by index
+  private claims: { index: number; claimant: Claimant }[] | undefined;
   private changed: Promise<void> | undefined;
   private wake: (() => void) | undefined;
 
@@ -79,14 +79,13 @@ export class Outcome {
     this.parts.push(part);
     this.changed = undefined;
     this.wake?.();
-    for (const [index, claimant] of this.claimants ?? [])
-      if (tell(claimant, index, part)) this.claimants?.delete(index);
+    this.claims = this.claims?.filter(({ claimant, index }) => !tell(claimant, index, part));
   }
 
   /** @internal */
   claim(index: number, claimant: Claimant): void {
-    if (!this.parts.some((part) => tell(claimant, index, part)))
-      (this.claimants ??= new Map()).set(index, claimant);
+    for (const part of this.parts) if (tell(claimant, index, part)) return;
+    (this.claims ??= []).push({ index, claimant });
   }
 
   /** Waits for a result. The application receives it if `awaited` is set, until the signal aborts. */

@@ -4,12 +4,11 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { setImmediate } from 'node:timers/promises';
 
 import { PulseError, SendsFailedError } from '../errors.js';
-import { Condition } from '../waiting.js';
 import { type Delivery, warnOfFailedSend } from './delivery.js';
 import type { Unreported } from './unreported.js';
 import { Watched } from './watched.js';
 
-const current = new AsyncLocalStorage<HandlerCall | undefined>();
+const current = new AsyncLocalStorage<HandlerCall>();
 
 /** Returns the call whose handler is running in this async context. */
 export function runningCall(): HandlerCall | undefined {
@@ -17,8 +16,8 @@ export function runningCall(): HandlerCall | undefined {
   return call?.returned ? undefined : call;
 }
 
-/** Runs a function whose sends belong to no call. */
-export const outsideCall = <T>(work: () => T): T => current.run(undefined, work);
+/** Runs a function whose sends belong to no call, and restores the async context afterward. */
+export const outsideCall = <T>(work: () => T): T => current.run(new HandlerCall(true), work);
 
 /** One send of a call. The call reports its failure in place of a flush or close. */
 export class Send {
@@ -73,7 +72,8 @@ export class Sends {
   private queued = 0; // these wait for topic metadata or buffer space
   private pending = 0;
   private failed: Send[] = [];
-  private readonly changed = new Condition();
+  private onBuffered: (() => void) | undefined;
+  private onEnd: (() => void) | undefined;
 
   begin(topic: string, unreported: Unreported): Send {
     this.queued++;
@@ -82,27 +82,48 @@ export class Sends {
   }
 
   admitted(): void {
-    if (!--this.queued) this.changed.notify();
+    if (!--this.queued) this.onBuffered?.();
   }
 
   ended(failed: Send | undefined): void {
     if (failed) this.failed.push(failed);
-    if (!--this.pending) this.changed.notify();
+    if (!--this.pending) this.onEnd?.();
   }
 
   get succeeded(): boolean {
     return !this.pending && !this.failed.length;
   }
 
-  /** Waits until the producers have buffered the messages, so that their buffers limit a loop. */
-  buffered(): Promise<void> | undefined {
-    return this.queued ? this.changed.until(() => !this.queued) : undefined;
+  get buffered(): boolean {
+    return !this.queued;
   }
 
-  /** Waits for all results. Returns the first failed send whose error nobody has received. */
-  async failure(): Promise<Send | undefined> {
-    while (this.pending) await this.changed.wait();
-    if (this.failed.length) await setImmediate(); // an error may be on its way to the application
+  /** Waits until the producers have buffered the messages, so that their buffers limit a loop. */
+  untilBuffered(): Promise<void> {
+    return new Promise((resolve) => (this.onBuffered = resolve));
+  }
+
+  /**
+   * Calls back once all sends have ended, with the first failed one whose error nobody has received.
+   * Only one callback can wait at a time.
+   */
+  whenEnded(callback: (failure: Send | undefined) => void): void {
+    this.onEnd = () => {
+      if (this.failed.length) void this.firstUnreceived().then(callback);
+      else callback(undefined);
+    };
+    if (!this.pending) this.onEnd();
+  }
+
+  /** Like `whenEnded`, with a promise. */
+  failure(): Promise<Send | undefined> {
+    return new Promise((resolve) => {
+      this.whenEnded(resolve);
+    });
+  }
+
+  private async firstUnreceived(): Promise<Send | undefined> {
+    await setImmediate(); // an error may be on its way to the application
     this.failed = this.failed.filter((send) => !send.received);
     return this.failed[0];
   }
@@ -126,11 +147,18 @@ export class Sends {
 
 /** One call of a handler. */
 export class HandlerCall {
-  returned = false;
   sends: Sends | undefined; // from the first send on
 
-  run<T>(handler: () => T): T {
-    return current.run(this, handler);
+  constructor(public returned = false) {}
+
+  /**
+   * Starts a call, which the rest of the calling function belongs to until `end`. That function must
+   * run in `outsideCall`. This costs half as much as a `run` for each call.
+   */
+  static enter(): HandlerCall {
+    const call = new HandlerCall();
+    current.enterWith(call);
+    return call;
   }
 
   beginSend(topic: string, unreported: Unreported): Send {

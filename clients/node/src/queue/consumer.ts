@@ -140,7 +140,7 @@ export class QueueConsumer {
     rejectGenerator(handler);
     checkOptions.handle(options);
     const slots = Array.from({ length: this.leases.options.concurrency }, () =>
-      this.work(handler, options.signal),
+      outsideCall(() => this.work(handler, options.signal)),
     );
     for (const result of await Promise.allSettled(slots))
       if (result.status === 'rejected') throw result.reason;
@@ -165,12 +165,10 @@ export class QueueConsumer {
         const pulsemqCall = async (): Promise<void> => {
           rejectGenerated(await handler(message));
         };
-        const call = new HandlerCall();
+        const call = HandlerCall.enter();
         leases.running.add(message);
         try {
-          await call.run(() =>
-            cluster.process(message.record, this.member.join.group, pulsemqCall),
-          );
+          await cluster.process(message.record, this.member.join.group, pulsemqCall);
         } catch (e) {
           void call.end()?.leaveToProducers();
           await this.fail(message, e, pulsemqCall.name);
@@ -183,7 +181,7 @@ export class QueueConsumer {
           void this.awaitSends(message, sends).then(() => {
             if (!--sending) sendsEnded.notify();
           });
-          await sends.buffered();
+          if (!sends.buffered) await sends.untilBuffered();
         } else {
           message.settle(Settlement.ack, this.report);
           leases.running.delete(message);
