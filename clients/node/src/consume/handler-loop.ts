@@ -224,7 +224,8 @@ export class HandlerLoop {
   }
 
   private finish({ p, moves, cancel }: Run, base: bigint, next: bigint): void {
-    if (!cancel.signal.aborted && !this.abandoned && p.moves === moves) this.source.finish(p, base, next);
+    if (!cancel.signal.aborted && !this.abandoned && p.moves === moves)
+      this.source.finish(p, base, next);
   }
 
   /** Keeps the records of a call that has returned open until its sends are stored. */

@@ -75,7 +75,8 @@ export class OpenSet {
     if (base === first?.base) {
       // Acks usually come in order.
       if (next === first.next) {
-        if (ranges.length === 1) ranges.pop(); // unlike shift, this keeps the array's memory
+        if (ranges.length === 1)
+          ranges.pop(); // unlike shift, this keeps the array's memory
         else ranges.shift();
         return true;
       }
