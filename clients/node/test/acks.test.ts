@@ -30,7 +30,7 @@ void test('the error names the message, the ack and manual mode', async (t) => {
 });
 
 void test('a handler does not start while a poll is open', async (t) => {
-  const { nodes, group } = await join(t, [1], manual);
+  const { nodes, group } = await join(t, [1]);
   await nodes.finish(group.poll());
   await assert.rejects(group.handle(ignore), unfinished);
   await nodes.finish(group.handle(() => void group.close()));
@@ -97,3 +97,22 @@ void test('only a message that stays open for the poll interval fails a read', a
   assert.ok(nodes.ms >= 195 && nodes.ms <= 205, `expected about 200 ms, got ${nodes.ms}`);
   assert.deepEqual(await read(nodes, group, 1), ['0:1']);
 });
+
+for (const ending of ['close', 'rebalance'] as const) {
+  void test(`in manual mode, only a commit stores a handler's progress: ${ending}`, async (t) => {
+    const { nodes, topic, group } = await join(t, [3], manual);
+    const rows: ConsumerRecord[] = [];
+    void group.handle((record) => rows.push(record));
+    await nodes.run(1100);
+    assert.deepEqual([rows.length, commits(nodes)], [3, []]);
+    assert.ok(rows[0]);
+    await nodes.finish(group.commitRecord(rows[0]));
+    await nodes.finish(group.commit());
+    topic.append(0);
+    await nodes.run(1100);
+    if (ending === 'close') void group.close();
+    else reassign(nodes, []);
+    await nodes.run(50);
+    assert.deepEqual([rows.length, commits(nodes)], [4, ['0:1', '0:3']]);
+  });
+}

@@ -138,7 +138,7 @@ export abstract class Committing extends Reading {
     if (done >= p.gapStart && p.position.offset > done) return p.position;
     if (p.committed >= 0 || this.options.start !== 'latest') return undefined;
     // Without an offset, the next owner would start at a later "latest".
-    return p.firstOpen;
+    return p.collecting ? p.start : p.firstOpen;
   }
 
   /** Commits a gap before it is reported, or an application that exits on errors never passes it. */
@@ -147,11 +147,18 @@ export abstract class Committing extends Reading {
     if (p.open.first || !(this.committing || this.storesStart)) return;
     // If the commit fails, the gap is reported again after a restart.
     const timeout = this.member.join.rebalanceTimeoutMs / 4;
-    await limited(timeout, (signal) => race(this.commitOne(p), signal)).catch(ignore);
+    await limited(timeout, (signal) => race(this.commitAcked(p), signal)).catch(ignore);
   }
 
-  protected commitOne(p: Partition, via = this.commits): Promise<void> {
-    return followRedirects(() => this.sendCommit(p, p.firstOpen, via));
+  protected commitOne(p: Partition): Promise<void> {
+    return followRedirects(() => this.sendCommit(p, p.firstOpen));
+  }
+
+  /** Makes a commit that the application has not asked for. */
+  protected commitAcked(p: Partition, via = this.commits): Promise<void> {
+    return followRedirects(async () => {
+      if (!p.collecting) await this.sendCommit(p, p.firstOpen, via);
+    });
   }
 
   protected async sendCommit(p: Partition, position: Position, via = this.commits): Promise<void> {
@@ -177,7 +184,7 @@ export abstract class Committing extends Reading {
     let failedBefore = false;
     while (!this.closed) {
       const commits = this.committing
-        ? this.toCommit().map((p) => this.commitOne(p, deferrable))
+        ? this.toCommit().map((p) => this.commitAcked(p, deferrable))
         : [];
       const results = await Promise.allSettled(commits);
       const errors = results.flatMap((r) => ('reason' in r ? [PulseError.from(r.reason)] : []));

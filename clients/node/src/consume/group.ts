@@ -10,14 +10,14 @@ import { GroupKind } from '../protocol/join-group.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { nameOf } from '../recovery.js';
 import { advice, unfinishedError } from '../unfinished.js';
-import { ignore, limited, race } from '../waiting.js';
+import { followRedirects, ignore, limited, race } from '../waiting.js';
 import type { StagedOffset } from './acks.js';
 import { usualCommitInterval } from './committing.js';
 import { warnOfFailedCommit, warnOfUnfinished } from './group-warnings.js';
 import { HandlerLoop, type Source } from './handler-loop.js';
 import { batchHandler, type Handler, type HandlerContext, recordHandler } from './handlers.js';
 import { HandingOver } from './handover.js';
-import type { Partition } from './partition.js';
+import { at, type Partition } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 import { keyOf } from './reading.js';
 import { TransactionOffsets } from './transaction-offsets.js';
@@ -186,7 +186,7 @@ export class GroupConsumer extends HandingOver {
       endedBy: (error) => error === this.failure || error === this.failure?.cause,
       sessionEnds: () => this.sessionEnds,
       owns: this.owns.bind(this),
-      finish: this.finish.bind(this),
+      finish: this.finishCall.bind(this),
       sendsEnded: () => {
         this.asked.notify();
       },
@@ -273,8 +273,10 @@ export class GroupConsumer extends HandingOver {
       await this.finalCommit;
       if (!this.toCommitAfterClose().includes(p)) return;
     }
+    // A handler may still be collecting the later messages.
+    const next = offset + 1n;
     await Promise.all([
-      this.commitOne(p),
+      followRedirects(() => this.sendCommit(p, p.handledEnd > next ? at(next) : p.firstOpen)),
       this.commitImplied(this.toCommit().filter((other) => other !== p)),
     ]);
   }
@@ -310,7 +312,7 @@ export class GroupConsumer extends HandingOver {
     this.asked.notify();
     const given = moved.then(() => this.giveUp(this.all(), timeToClose(deadline)));
     await limited(timeToClose(deadline), (signal) => race(given, signal)).catch(ignore);
-    const uncommitted = [...this.released.values(), ...this.all()].filter((p) => p.awaitsCommit);
+    const uncommitted = [...this.released.values(), ...this.all()].filter((p) => p.awaitsCommit && !p.collecting);
     warnOfFailedCommit(this.groupName, uncommitted);
     await this.member.close(deadline);
     this.cluster.users.delete(this);

@@ -90,7 +90,7 @@ export abstract class HandingOver extends Acking {
     if (closed) for (const p of given) this.released.set(keyOf(p.place), p);
     const { onError } = this.cluster.settings;
     if (this.committing) {
-      const commits = given.map((p) => retry(() => this.commitOne(p), ms));
+      const commits = given.map((p) => retry(() => this.commitAcked(p), ms));
       if (commits.length) this.finalCommit = Promise.allSettled(commits);
       await Promise.all(commits.map((commit) => commit.catch(onError)));
     } else if (this.storesStart) {

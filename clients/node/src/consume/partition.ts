@@ -29,6 +29,7 @@ export class Partition {
   gapStart = -1n; // there are no records from this offset to the position
   start = this.next; // where a group without a committed offset began
   committed = -1n;
+  handledEnd = -1n; // after the last record that a handler has finished in manual mode
   acks = new Acks();
   located = false; // its start is known, and in a group it is taken over
   fromEarliest = false; // it wants the earliest record, and has read none yet
@@ -62,6 +63,11 @@ export class Partition {
   /** Whether the application is expected to ack some of its records. */
   get awaitsAck(): boolean {
     return this.open.first !== undefined && !this.acks.aborted;
+  }
+
+  /** Whether only an explicit commit may store its offset. A handler may be collecting records. */
+  get collecting(): boolean {
+    return this.handledEnd > this.committed;
   }
 
   /** Whether a record is finished that no successful commit covers. */

@@ -72,7 +72,8 @@ export class TransactionOffsets implements RecordOwner {
     const next = isCurrent ? p.firstOpen : position;
     const skipped = staged.skipped ?? next.offset;
     if (skipped < position.offset) throw unfinishedError(p.place, skipped, advice.transaction);
-    if (next.offset > position.offset) staged.position = next; // passes gaps and finished records
+    // This passes gaps and acked records.
+    if (next.offset > position.offset && p.handledEnd <= position.offset) staged.position = next;
   }
 
   /**
