@@ -80,7 +80,8 @@ export abstract class Acking extends Committing {
   /** Finishes the messages of a handler call. In manual mode, that causes no commit. */
   protected finishCall(p: Partition, base: bigint, next: bigint): void {
     if (this.options.commitInterval) this.finish(p, base, next);
-    else if (!p.acks.aborted && p.open.remove(base, next) && next > p.handledEnd) p.handledEnd = next;
+    else if (!p.acks.aborted && p.open.remove(base, next) && next > p.handledEnd)
+      p.handledEnd = next;
   }
 
   /** The last read, unless its partition has moved to another offset since. */

@@ -312,7 +312,9 @@ export class GroupConsumer extends HandingOver {
     this.asked.notify();
     const given = moved.then(() => this.giveUp(this.all(), timeToClose(deadline)));
     await limited(timeToClose(deadline), (signal) => race(given, signal)).catch(ignore);
-    const uncommitted = [...this.released.values(), ...this.all()].filter((p) => p.awaitsCommit && !p.collecting);
+    const uncommitted = [...this.released.values(), ...this.all()].filter(
+      (p) => p.awaitsCommit && !p.collecting,
+    );
     warnOfFailedCommit(this.groupName, uncommitted);
     await this.member.close(deadline);
     this.cluster.users.delete(this);
