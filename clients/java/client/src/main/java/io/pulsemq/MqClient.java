@@ -118,7 +118,7 @@ public class MqClient implements AutoCloseable {
    * the exception propagates. A transaction covers nothing outside PulseMQ.
    *
    * <p>Any number of threads can call this. Up to 256 transactions write at a time, and the rest
-   * wait. The broker must be at feature level 6 (release 0.3).
+   * wait. The broker must be at feature level 6.
    *
    * @throws TransactionAbortedException if a send or ack failed, or the broker rejected the commit
    * @throws OutcomeUnknownException if the transaction may have committed, for example because the

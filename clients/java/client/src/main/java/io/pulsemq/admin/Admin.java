@@ -570,7 +570,7 @@ public class Admin {
 
   /**
    * Reports what has happened to the job at the position that {@code send} returned. This may
-   * search the dead-letter topic, so do not use it to poll for a result. It needs release 0.4.
+   * search the dead-letter topic, so do not use it to poll for a result.
    */
   public JobInfo findJob(String group, Partition partition, long offset) {
     return findJob(group, partition, offset, new byte[0]);

@@ -11,7 +11,6 @@ import io.pulsemq.internal.TransactionNames;
 import io.pulsemq.internal.TransactionWrite;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.TransactionBatches;
-import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.DeadLetterRange;
 import io.pulsemq.protocol.DeadLetterState;
@@ -44,29 +43,22 @@ final class DeadLetterStates {
     this.partition = partition;
   }
 
-  /** Reads the states, and returns false if the broker is too old to change them. */
+  /** Reads the states, and returns false if the feature level is too low to change them. */
   boolean load() {
-    try {
-      DescribeDeadLettersResponse page;
-      do {
-        long from = finished.isEmpty() ? 0 : finished.lastEntry().getValue();
-        page =
-            admin.askLeader(
-                partition,
-                id ->
-                    new Call<>(
-                        Command.DESCRIBE_DEAD_LETTERS,
-                        new DescribeDeadLettersRequest(id, partition.number(), from)::write,
-                        DescribeDeadLettersResponse::read));
-        page.ranges().forEach(r -> finished.put(Math.max(from, r.baseOffset()), r.nextOffset()));
-      } while (page.more());
-      return page.canMark();
-    } catch (MqException e) {
-      if (e.code() != Code.UNKNOWN_COMMAND) {
-        throw e;
-      }
-      return false;
-    }
+    DescribeDeadLettersResponse page;
+    do {
+      long from = finished.isEmpty() ? 0 : finished.lastEntry().getValue();
+      page =
+          admin.askLeader(
+              partition,
+              id ->
+                  new Call<>(
+                      Command.DESCRIBE_DEAD_LETTERS,
+                      new DescribeDeadLettersRequest(id, partition.number(), from)::write,
+                      DescribeDeadLettersResponse::read));
+      page.ranges().forEach(r -> finished.put(Math.max(from, r.baseOffset()), r.nextOffset()));
+    } while (page.more());
+    return page.canMark();
   }
 
   /** Returns the first offset, at or after this one, that was waiting when the states were read. */

@@ -34,7 +34,8 @@ final class Leaders {
 
   /**
    * Throws a retriable error unless a node has reported exactly the partitions that it leads.
-   * Otherwise a leader change could drop or repeat a partition. Before 0.4, each page is null.
+   * Otherwise a leader change could drop or repeat a partition. A page is null if its coverage
+   * was too large to send.
    */
   static void checkCoverage(List<MetadataTopic> topics, long node, List<Coverage> pages) {
     List<Coverage> known = pages.stream().filter(Objects::nonNull).toList();

@@ -10,13 +10,10 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Fetches each partition's backlog in turn. A partition that has caught up waits in a subscription,
- * or in a long poll if its broker allows too few subscriptions.
+ * Fetches each partition's backlog in turn. A partition that has caught up waits in a subscription.
  */
 final class PullTransport implements Transport, PushTransport.Gate {
   private static final int FETCHES_MAX = 64;
-  private static final int WAIT_MILLIS = 500;
-  private static final int WAIT_MILLIS_IN_TURNS = 50;
 
   /** A topic's default batch limit. It is assumed until a partition has returned a batch. */
   private static final int UNKNOWN_BATCH_BYTES = 1 << 20;
@@ -126,9 +123,6 @@ final class PullTransport implements Transport, PushTransport.Gate {
   private void fetch(Cursor cursor, Connection leader) {
     long reserve = reserve(cursor);
     long size = Math.min(fetcher.settings.fetchBytes(), Math.max(fetchSize(), cursor.batchBytes));
-    boolean subscribes = leader.hello().features().contains("many-subscriptions");
-    long concurrent = Math.min(FETCHES_MAX, halfBuffer() / reserve);
-    int wait = fetcher.partitions().size() > concurrent ? WAIT_MILLIS_IN_TURNS : WAIT_MILLIS;
     var request =
         new FetchRequest(
             cursor.topicId,
@@ -137,7 +131,7 @@ final class PullTransport implements Transport, PushTransport.Gate {
             cursor.received.offset(),
             cursor.received.epoch(),
             1,
-            subscribes ? 0 : wait,
+            0,
             size,
             0);
     fetches++;
@@ -145,7 +139,7 @@ final class PullTransport implements Transport, PushTransport.Gate {
     fetcher.loop.when(
         leader.fetch(request),
         chunks -> {
-          fetched(cursor, leader, chunks, subscribes);
+          fetched(cursor, leader, chunks);
           ended(reserve);
         },
         failure -> {
@@ -154,8 +148,7 @@ final class PullTransport implements Transport, PushTransport.Gate {
         });
   }
 
-  private void fetched(
-      Cursor cursor, Connection leader, List<FetchResponse> chunks, boolean subscribes) {
+  private void fetched(Cursor cursor, Connection leader, List<FetchResponse> chunks) {
     boolean empty = true;
     for (FetchResponse chunk : chunks) {
       empty &= !chunk.batches().hasRemaining();
@@ -163,13 +156,11 @@ final class PullTransport implements Transport, PushTransport.Gate {
         return;
       }
     }
-    if (subscribes && (empty || cursor.received.offset() >= cursor.highWatermark)) {
+    if (empty || cursor.received.offset() >= cursor.highWatermark) {
       caughtUp.start(cursor, leader);
     } else {
       cursor.backoff.reset();
       cursor.resume.reset();
-      // The long polls of idle partitions would take turns if each reserved a whole batch.
-      cursor.batchBytes = Math.max(1, cursor.batchBytes);
       idle.put(cursor, leader);
     }
   }

@@ -21,6 +21,10 @@ import org.jspecify.annotations.Nullable;
 /** Opens a connection: TCP, TLS, HELLO and login, all within the connect timeout. */
 final class Dialer {
   private static final long MAGIC = 0x504D5131;
+
+  /** The feature that release 0.9 added, which is the oldest release that this client supports. */
+  private static final String REQUIRED_FEATURE = "decline";
+
   private static final String VERSION =
       Objects.requireNonNullElse(Dialer.class.getPackage().getImplementationVersion(), "");
 
@@ -104,6 +108,10 @@ final class Dialer {
               connection.call(new Call<>(Command.HELLO, request::write, HelloResponse::read)));
       if (hello.magic() != MAGIC) {
         throw new MqException(Kind.PROTOCOL, "the server is not a PulseMQ broker");
+      }
+      if (!hello.features().contains(REQUIRED_FEATURE)) {
+        throw new MqException(
+            Code.UNSUPPORTED_VERSION, "the broker is too old: upgrade it to release 0.9 or later");
       }
       Login.perform(connection, settings, deadline);
       return connection;

@@ -129,12 +129,6 @@ public final class TransactionNames {
       // Each attempt needs a new name, because a lost connection invalidates the previous one.
       text = UUID.randomUUID().toString().replace("-", "");
       connection = deadline.await(connect());
-      if (connection.hello().commands().stream()
-          .noneMatch(each -> each.command() == Command.INIT_TRANSACTION.number)) {
-        throw new MqException(
-            Code.UNKNOWN_COMMAND,
-            "the broker does not support transactions: upgrade it to release 0.3 or later");
-      }
       var request = new InitTransactionRequest(text, timeout.toMillis());
       return connection.call(
           new Call<>(Command.INIT_TRANSACTION, request::write, InitTransactionResponse::read));

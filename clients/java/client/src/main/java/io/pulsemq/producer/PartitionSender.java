@@ -234,12 +234,6 @@ final class PartitionSender {
               new MqException(
                   Code.BATCH_TOO_LARGE,
                   bytes.remaining() + " bytes exceeds the broker's batch limit of " + bytesMax));
-    } else if (!to.hello().features().contains("attributes") && batch.hasAttributes()) {
-      answer =
-          failedFuture(
-              new MqException(
-                  Code.UNSUPPORTED_VERSION,
-                  "this broker does not support IDs, delays, TTLs or priorities: upgrade it"));
     } else {
       int timeout =
           batch

@@ -346,7 +346,7 @@ final class Inbox {
   }
 
   /** Returns the newest jobs if the worker has become slow, because others may be idle. */
-  void releaseSurplus(boolean canShareCredit) {
+  void releaseSurplus(boolean severalBrokers) {
     QueueMessage oldest = waiting.peek();
     if (oldest == null || settings.prefetch() > settings.concurrency() || polled > 0) {
       return;
@@ -354,7 +354,7 @@ final class Inbox {
     long now = System.nanoTime();
     pace.waiting(oldest.arrivedAt, now);
     boolean fixed = settings.prefetch() > 0;
-    if (canShareCredit && (fixed || pace.prefetch() == 0)) {
+    if (severalBrokers && (fixed || pace.prefetch() == 0)) {
       if (pace.shouldDecline(oldest.arrivedAt, now)) {
         declineSurplus(now);
       }

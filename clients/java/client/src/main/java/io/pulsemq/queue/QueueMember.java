@@ -128,7 +128,7 @@ final class QueueMember implements Membership.Listener {
         Duration.ofMillis(25),
         () -> {
           inbox.renew();
-          inbox.releaseSurplus(canShareCredit());
+          inbox.releaseSurplus(subscriptions.size() > 1);
           retire();
           reconcile();
         });
@@ -277,13 +277,6 @@ final class QueueMember implements Membership.Listener {
             source ->
                 source.subscription == subscription || source.awaited == subscription.connection)
         .allMatch(source -> !source.busy && source.settler.isIdle());
-  }
-
-  /** Returns whether the worker leases from several brokers, and may decline the jobs of all. */
-  private boolean canShareCredit() {
-    return subscriptions.size() > 1
-        && subscriptions.stream()
-            .allMatch(each -> each.connection.hello().features().contains("decline"));
   }
 
   private Stream<Source> sourcesOf(LeaseSubscription subscription) {

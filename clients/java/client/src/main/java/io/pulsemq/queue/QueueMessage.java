@@ -7,7 +7,6 @@ import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Require;
-import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.LeasedRange;
 import io.pulsemq.protocol.Settlement;
 import java.lang.System.Logger;
@@ -143,10 +142,7 @@ public class QueueMessage {
     return inbox.settle(this, Settlement.RELEASE, Duration.ZERO, "");
   }
 
-  /**
-   * Returns the job to the queue after a delay of up to 7 days, without counting this attempt. A
-   * 0.2 broker fails the future with {@code INVALID_REQUEST}.
-   */
+  /** Returns the job to the queue after a delay of up to 7 days, without counting this attempt. */
   public CompletableFuture<Void> snooze(Duration delay) {
     Require.within("delay", delay, Duration.ofNanos(1), DELAY_MAX);
     return inbox.settle(this, Settlement.RELEASE, delay.plusNanos(999_999), "");
@@ -175,15 +171,9 @@ public class QueueMessage {
   /** Returns the group's own dead-letter topic, or else the topic's. It is empty for none. */
   private String deadLetterTopic(Admin admin) {
     String key = "dead.letter.topic";
-    try {
-      String own = admin.queueConfig(settler.context.group()).getOrDefault(key, "@topic");
-      if (!own.equals("@topic") && !own.equals(record.topic())) {
-        return own;
-      }
-    } catch (MqException e) {
-      if (e.code() != Code.UNKNOWN_COMMAND) { // an older broker has only the topic's setting
-        throw e;
-      }
+    String own = admin.queueConfig(settler.context.group()).getOrDefault(key, "@topic");
+    if (!own.equals("@topic") && !own.equals(record.topic())) {
+      return own;
     }
     return admin.describeTopic(record.topic()).settings().getOrDefault(key, "");
   }

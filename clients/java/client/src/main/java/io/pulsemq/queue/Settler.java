@@ -95,10 +95,6 @@ final class Settler {
               && range.outcome() != Settlement.DECLINE;
       return failure.code() == Code.LEASE_LOST.number && finished && !maybeStored;
     }
-
-    boolean isSnooze() {
-      return range.outcome() == Settlement.RELEASE && range.delayMs() > 0;
-    }
   }
 
   /** Holds one request. It is busy while that is in flight, and during a backoff. */
@@ -189,12 +185,9 @@ final class Settler {
   private List<Outcome> take() {
     // Ranges may not overlap: an outcome behind an extension of its record waits a turn.
     Map<Long, Outcome> byOffset = new TreeMap<>();
-    // A 0.2 broker rejects a whole request that has a snooze, so snoozes are sent separately.
-    boolean snoozes = gathered.element().isSnooze();
     int countMax = suspects > 0 ? 1 : RANGES_MAX;
     suspects = Math.max(0, suspects - 1);
     while (!gathered.isEmpty()
-        && gathered.peek().isSnooze() == snoozes
         && byOffset.size() < countMax
         && byOffset.putIfAbsent(gathered.peek().range.baseOffset(), gathered.peek()) == null) {
       gathered.remove();

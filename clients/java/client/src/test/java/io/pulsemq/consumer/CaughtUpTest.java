@@ -25,7 +25,6 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -39,11 +38,6 @@ class CaughtUpTest {
   private final FakeCluster cluster = new FakeCluster();
   private final MqClient client = MqClient.builder(cluster.address(1)).build();
   private Request subscription;
-
-  @BeforeEach
-  void allowSubscriptions() {
-    cluster.setFeatures("many-subscriptions");
-  }
 
   @AfterEach
   void close() throws IOException {
@@ -157,17 +151,6 @@ class CaughtUpTest {
     }
     assertThat(openSubscription().add()).hasSize(1);
     assertThat(nextChange().add()).hasSize(7);
-  }
-
-  @Test
-  void anOlderBrokerIsLongPolled() throws Exception {
-    cluster.setFeatures();
-    client.newConsumer().build().assign(List.of(FIRST), Position.offset(0));
-    for (int i = 0; i < 2; i++) {
-      Request fetch = cluster.next(Command.FETCH);
-      assertThat(fetch.read(FetchRequest::read).maxWaitMs()).isPositive();
-      respond(fetch, 0, ByteBuffer.allocate(0));
-    }
   }
 
   private void catchUp(PartitionConsumer consumer) throws InterruptedException {

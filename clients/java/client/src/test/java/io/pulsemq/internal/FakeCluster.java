@@ -43,6 +43,7 @@ import java.util.function.Function;
 public final class FakeCluster implements AutoCloseable {
   public static final UUID TOPIC_ID = new UUID(1, 1);
   public static final Failure OK = new Failure(Code.NONE.number, "");
+  static final List<String> FEATURES = List.of("attributes", "many-subscriptions", "decline");
   private static final String HOST = "127.0.0.1";
 
   volatile long failureTimeoutMillis;
@@ -150,13 +151,8 @@ public final class FakeCluster implements AutoCloseable {
     }
   }
 
-  /** Makes the brokers list these features on later connections. */
-  public void setFeatures(String... features) {
-    on(Command.HELLO, request -> hello(request, List.of(features), List.of()));
-  }
-
   static void hello(Request request) {
-    hello(request, List.of(), List.of());
+    hello(request, FEATURES, List.of());
   }
 
   static void hello(Request request, List<String> features, List<String> logins) {

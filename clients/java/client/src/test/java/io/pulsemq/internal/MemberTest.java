@@ -1,5 +1,6 @@
 package io.pulsemq.internal;
 
+import static io.pulsemq.internal.FakeCluster.FEATURES;
 import static io.pulsemq.internal.FakeCluster.OK;
 import static io.pulsemq.internal.FakeCluster.TOPIC_ID;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -208,7 +209,7 @@ class MemberTest {
         });
     GroupConsumer consumer = builder.sessionTimeout(session).build();
     deliver(1, 1);
-    fake.next(Command.FETCH);
+    fake.next(Command.SUBSCRIBE);
     assertThat(consumer.poll(1, Duration.ZERO)).isEmpty();
   }
 
@@ -227,7 +228,7 @@ class MemberTest {
 
   @Test
   void aHangingTokenProviderIsNamedAndCalledAgain() throws Exception {
-    fake.on(Command.HELLO, request -> FakeCluster.hello(request, List.of(), List.of("BEARER")));
+    fake.on(Command.HELLO, request -> FakeCluster.hello(request, FEATURES, List.of("BEARER")));
     var hung = new CompletableFuture<String>();
     Supplier<String> provider = () -> log.toString().contains("token provider") ? "t" : hung.join();
     try (MqClient other =

@@ -56,7 +56,9 @@ class RejectedPasswordTest {
   @Test
   void theErrorOfASignInKeepsItsCause() throws Exception {
     try (var fake = new FakeCluster()) {
-      fake.on(Command.HELLO, each -> FakeCluster.hello(each, List.of(), List.of("SCRAM-SHA-256")));
+      fake.on(
+          Command.HELLO,
+          each -> FakeCluster.hello(each, FakeCluster.FEATURES, List.of("SCRAM-SHA-256")));
       var builder = MqClient.builder(fake.address(1)).credentials(Credentials.user("u", "p"));
       fake.on(Command.AUTH, request -> request.fail(DISABLED));
       assertThatThrownBy(builder::connect).hasMessageContaining("the user is disabled");
