@@ -84,7 +84,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
 
   /**
    * Waits for at least one message and returns up to {@code max}. The list is empty if the timeout
-   * expires. After a batch has outlasted the poll interval, polls return fewer messages.
+   * expires. The first poll returns up to 100 messages, and later ones grow to as many as you
+   * process in a quarter of the poll interval.
    *
    * @throws PartitionException if one partition failed; the others are still being read
    * @throws MqException if the group rejected the consumer; unless the error is {@linkplain

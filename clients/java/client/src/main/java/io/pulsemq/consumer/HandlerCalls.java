@@ -61,8 +61,7 @@ final class HandlerCalls {
 
     /** Adapts the size of later batches to the time that this call has taken. */
     void adaptLimit(long nowNanos) {
-      limit.returned(count, startedNanos);
-      limit.next(nowNanos);
+      limit.processed(count, nowNanos - startedNanos);
     }
 
     boolean wasInterrupted() {

@@ -43,6 +43,10 @@ final class Handout {
   private boolean closed;
   private int withheld;
 
+  // How many records the last poll returned, and when.
+  private int returned;
+  private long returnedNanos;
+
   Handout(Fetcher fetcher, GroupOffsets offsets, boolean autoMark, Duration pollInterval) {
     this.fetcher = fetcher;
     this.offsets = offsets;
@@ -57,14 +61,19 @@ final class Handout {
     List<ConsumerRecord> records = new ArrayList<>();
     synchronized (fetcher) {
       beginRead();
-      int count = Math.min(max, limit.next(System.nanoTime()));
+      if (returned > 0) {
+        limit.processed(returned, System.nanoTime() - returnedNanos);
+        returned = 0;
+      }
+      int count = limit.atMost(max);
       activity.beginPoll();
       try {
         deadline.await(fetcher, () -> take(() -> fetcher.take(records, count)));
       } finally {
         activity.endPoll();
       }
-      limit.returned(records.size(), activity.activeNanos());
+      returned = records.size();
+      returnedNanos = activity.activeNanos();
       holder = Thread.currentThread();
       for (ConsumerRecord record : records) {
         GroupOffsets.Progress progress = offsets.owned().get(record.partition());
@@ -94,6 +103,7 @@ final class Handout {
       activity.checkNoReader();
       takeBack();
       beginRead();
+      returned = 0;
       activity.beginLoop(concurrency);
     }
   }

@@ -3,29 +3,19 @@ package io.pulsemq.consumer;
 import java.time.Duration;
 
 /**
- * Limits the size of polls once a batch has outlasted the poll interval. Such a batch cannot be
- * committed, so it would repeat forever at the same size.
+ * Limits the size of polls and batches, so that a slow application finishes each one well within
+ * the poll interval. "The size of a poll" in docs/protocol/behaviour.md has the rules. In Java, the
+ * application always sets its own limit too.
  */
 final class PollLimit {
-  private final double intervalNanos;
-  private int limit = Integer.MAX_VALUE;
-  private int count;
-  private long returnedNanos;
+  /** The limit while the processing time is still unknown. */
+  private static final int FIRST = 100;
+
+  private final double budgetNanos;
+  private int limit = FIRST;
 
   PollLimit(Duration interval) {
-    intervalNanos = interval.getSeconds() * 1e9 + interval.getNano();
-  }
-
-  /** Returns the limit for a poll that starts now. */
-  int next(long nowNanos) {
-    double intervals = (nowNanos - returnedNanos) / intervalNanos;
-    if (count > 0 && intervals > 1) {
-      limit = Math.max(1, (int) (count / intervals / 4));
-    } else if (intervals < 0.25) {
-      limit = Math.max(limit, 2 * count);
-    }
-    count = 0;
-    return limit;
+    budgetNanos = (interval.getSeconds() * 1e9 + interval.getNano()) / 4;
   }
 
   /** Returns the current limit, or {@code max} if that is smaller. */
@@ -33,8 +23,9 @@ final class PollLimit {
     return Math.min(max, limit);
   }
 
-  void returned(int records, long nowNanos) {
-    count = records;
-    returnedNanos = nowNanos;
+  /** Updates the limit after the application has processed at least one record. */
+  void processed(int records, long nanos) {
+    long fitting = (long) (records * budgetNanos / Math.max(1, nanos));
+    limit = Math.clamp(Math.min(fitting, Math.max(limit, 4L * records)), 1, Integer.MAX_VALUE);
   }
 }

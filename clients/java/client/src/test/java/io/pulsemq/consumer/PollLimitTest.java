@@ -8,29 +8,27 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class PollLimitTest {
-  private final PollLimit limit = new PollLimit(Duration.ofNanos(256));
-  private long now;
+  private final PollLimit limit = new PollLimit(Duration.ofNanos(4000));
 
   private List<Integer> batchSizes(int polls, long nanosPerMessage) {
     return Stream.generate(() -> poll(nanosPerMessage)).limit(polls).toList();
   }
 
   private int poll(long nanosPerMessage) {
-    int count = Math.min(128, limit.next(now));
-    limit.returned(count, now);
-    now += count * nanosPerMessage;
+    int count = limit.atMost(500);
+    limit.processed(count, count * nanosPerMessage);
     return count;
   }
 
   @Test
-  void batchesThatFinishInTimeKeepTheirSize() {
-    assertThat(batchSizes(3, 2)).containsOnly(128);
+  void batchesStartSmallAndGrow() {
+    assertThat(batchSizes(4, 1)).containsExactly(100, 400, 500, 500);
   }
 
   @Test
-  void batchesShrinkAndGrowAgain() {
-    assertThat(batchSizes(3, 4)).containsExactly(128, 16, 16);
-    assertThat(batchSizes(4, 0)).containsExactly(16, 32, 64, 128);
-    assertThat(batchSizes(3, 1000)).containsExactly(128, 1, 1);
+  void batchesFitAQuarterOfThePollInterval() {
+    assertThat(batchSizes(3, 50)).containsExactly(100, 20, 20);
+    assertThat(batchSizes(4, 0)).containsExactly(20, 80, 320, 500);
+    assertThat(batchSizes(3, 10_000)).containsExactly(500, 1, 1);
   }
 }
