@@ -198,25 +198,6 @@ class GroupCommitTest extends GroupFixture {
   }
 
   @Test
-  void aHandlerThatOutlastedTheCloseCanCommitItsMessage() throws Exception {
-    send(0, "committed", "marked");
-    for (long offset = 0; offset < 2; offset++) {
-      GroupConsumer consumer = group().autoMark(false).build();
-      consumer.handle(
-          record -> {
-            start(() -> consumer.close(Duration.ZERO)).join();
-            if (record.offset() == 0) {
-              consumer.commit();
-            } else {
-              consumer.markProcessed(record);
-              start(consumer::commit).join();
-            }
-          });
-      assertThat(committed(0)).isEqualTo(offset + 1);
-    }
-  }
-
-  @Test
   void aCommitDoesNotCoverAHandlerThatOutlastedTheClose() throws Exception {
     send(0, "finished", "running");
     GroupConsumer consumer = group().autoMark(false).build();

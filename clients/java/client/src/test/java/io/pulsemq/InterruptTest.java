@@ -33,16 +33,6 @@ class InterruptTest extends GroupFixture {
   }
 
   @Test
-  void groupHandlerStopsAndKeepsTheInterruptedMessage() {
-    send(0, "a", "b", "c");
-    try (GroupConsumer consumer = group().build()) {
-      assertInterrupted(() -> consumer.handle(record -> work(record.text())));
-    }
-    assertThat(seen).containsExactly("a", "b");
-    assertThat(committed(0)).isOne();
-  }
-
-  @Test
   void groupLoopContinuesWithTheInterruptedMessage() {
     send(0, "a", "b", "c");
     GroupConsumer consumer = group().build();

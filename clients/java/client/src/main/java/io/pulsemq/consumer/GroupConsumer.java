@@ -93,7 +93,6 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    */
   public List<ConsumerRecord> poll(int max, Duration timeout) {
     if (handout.activity.absentFor(settings.pollInterval)) {
-      handout.activity.setLoopEnded(false);
       handout.activity.touch();
       member.wake();
     }
@@ -131,7 +130,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     return new PollingIterator<>(
         (max, timeout) -> {
           if (Thread.currentThread().isInterrupted()) {
-            handout.takeBackInterrupted();
+            handout.takeBack();
           }
           return poll(max, timeout);
         });
@@ -149,61 +148,15 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   }
 
   /**
-   * Calls the handler for each message until the consumer is closed or the handler throws. A
-   * message whose handler throws is redelivered.
-   *
-   * <p>With a {@linkplain Builder#concurrency concurrency} of 1, this is a loop on the calling
-   * thread, so {@link #commit} covers the current message and any error from a poll ends it. After
-   * a temporary error, the consumer leaves its group until the next call or poll. With a higher
-   * concurrency, it works like {@link #handleBatches}.
-   *
-   * <p>If a close times out while the handler is running, another thread's commit doesn't cover its
-   * message until the handler has marked it or returned.
+   * Calls the handler for each message until the consumer is closed or the handler throws. It works
+   * like {@link #handleBatches} with batches of one message.
    */
   public void handle(Handler<ConsumerRecord> handler) throws Exception {
-    if (settings.concurrency > 1) {
-      handleBatches(1, batch -> process(batch.get(0), handler));
-      return;
-    }
-    handout.setHandlingInline(true);
-    try {
-      handleInline(handler);
-      handout.positions.restoreAbandoned();
-    } finally {
-      handout.setHandlingInline(false);
-    }
-  }
-
-  private void handleInline(Handler<ConsumerRecord> handler) throws Exception {
-    Iterator<ConsumerRecord> records = iterator();
-    while (hasNextOrLeave(records)) {
-      ConsumerRecord record = records.next();
-      long began = System.nanoTime();
-      try {
-        process(record, handler);
-      } catch (Exception | Error e) {
-        handout.positions.redeliver(record);
-        handout.abandon();
-        throw e;
-      }
-      fetcher.addHandlerTime(record.partition(), System.nanoTime() - began);
-    }
+    handleBatches(1, batch -> process(batch.getFirst(), handler));
   }
 
   private void process(ConsumerRecord record, Handler<ConsumerRecord> handler) throws Exception {
     cluster.settings().interceptor().onProcess(record, group(), () -> handler.handle(record));
-  }
-
-  private boolean hasNextOrLeave(Iterator<ConsumerRecord> records) {
-    try {
-      return records.hasNext();
-    } catch (MqException e) {
-      if (e.temporary()) {
-        handout.activity.setLoopEnded(true);
-        member.wake();
-      }
-      throw e;
-    }
   }
 
   /**

@@ -12,6 +12,7 @@ import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -28,7 +29,10 @@ final class HandlerLoop {
   private final Handler<List<ConsumerRecord>> handler;
   private final int max;
   private final PollLimit limit;
-  private boolean stopped;
+
+  /** The calling thread waits for this, because the monitor is notified after every call. */
+  private final CompletableFuture<Void> stopped = new CompletableFuture<>();
+
   private @Nullable Throwable failure;
 
   HandlerLoop(GroupConsumer consumer, int max, Handler<List<ConsumerRecord>> handler) {
@@ -49,7 +53,7 @@ final class HandlerLoop {
       for (int i = 0; i < consumer.settings.concurrency(); i++) {
         Loop.threads("handler-" + consumer.group()).newThread(this::work).start();
       }
-      Deadline.never().await(fetcher, () -> stopped || handout.isClosed());
+      Deadline.never().await(CompletableFuture.anyOf(stopped, handout.closed));
       stop(null);
     } catch (MqException | Error e) {
       stop(e);
@@ -69,7 +73,7 @@ final class HandlerLoop {
 
   private void stop(@Nullable Throwable cause) {
     synchronized (fetcher) {
-      stopped = true;
+      stopped.complete(null);
       handout.activity.stopLoop();
       if (failure == null) {
         failure = cause;
@@ -99,8 +103,8 @@ final class HandlerLoop {
     Call call;
     synchronized (fetcher) {
       Deadline.never()
-          .await(fetcher, () -> stopped || handout.takeForCall(records, limit.atMost(max)));
-      if (stopped) {
+          .await(fetcher, () -> stopped.isDone() || handout.takeForCall(records, limit.atMost(max)));
+      if (stopped.isDone()) {
         return false;
       }
       call = handout.beginCall(records, limit);

@@ -13,11 +13,15 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** Hands a member's records to the application, and knows which ones it is working on. */
 final class Handout {
+  /** Completes when the application closes the consumer. */
+  final CompletableFuture<Void> closed = new CompletableFuture<>();
+
   final HandlerCalls calls = new HandlerCalls();
   final ReadActivity activity;
   final ReadPositions positions;
@@ -36,11 +40,6 @@ final class Handout {
 
   private @Nullable Thread holder;
   private Deadline sessionEnd = Deadline.never();
-
-  /** Whether {@link GroupConsumer#handle} is polling, and calling its handler on that thread. */
-  private boolean handlingInline;
-
-  private boolean closed;
   private int withheld;
 
   // How many records the last poll returned, and when.
@@ -108,11 +107,7 @@ final class Handout {
     }
   }
 
-  // The loop calls the next four methods while it holds the monitor.
-
-  boolean isClosed() {
-    return closed;
-  }
+  // The loop calls the next three methods while it holds the monitor.
 
   boolean takeForCall(List<ConsumerRecord> records, int max) {
     return take(() -> fetcher.takeOne(records, max, calls.busy()));
@@ -182,9 +177,6 @@ final class Handout {
   /** Marks the records that a commit covers, and returns where they end in each partition. */
   Map<GroupOffsets.Progress, Place> markAll() {
     synchronized (fetcher) {
-      if (holder == Thread.currentThread()) {
-        positions.restoreAbandoned();
-      }
       Set<GroupOffsets.Progress> covered = new LinkedHashSet<>(lastRead);
       if (offsets.released) {
         covered.addAll(offsets.owned().values());
@@ -236,32 +228,6 @@ final class Handout {
       GroupOffsets.Progress progress = last == null ? null : offsets.owned().get(last.partition());
       if (atHand.contains(progress) && progress.processed.offset() <= last.offset()) {
         positions.redeliver(last);
-      }
-    }
-  }
-
-  /** Like {@link #takeBack}, and the record stays unfinished even after a close. */
-  void takeBackInterrupted() {
-    synchronized (fetcher) {
-      takeBack();
-      positions.abandoned = null;
-    }
-  }
-
-  void setHandlingInline(boolean running) {
-    synchronized (fetcher) {
-      handlingInline = running;
-      positions.abandoned = null;
-    }
-  }
-
-  /** Keeps later commits from covering the record of a handler that a close no longer waits for. */
-  void abandonInlineCall() {
-    synchronized (fetcher) {
-      ConsumerRecord running = positions.last;
-      if (handlingInline && running != null && isWithAnotherThread()) {
-        takeBack();
-        positions.abandoned = running;
       }
     }
   }
@@ -345,17 +311,13 @@ final class Handout {
     }
   }
 
-  void dropTemporaryErrors() {
-    synchronized (fetcher) {
-      errors.dropTemporary();
-    }
-  }
-
   /** Every poll throws this from now on. */
   void end(MqException reason) {
     synchronized (fetcher) {
       errors.end(reason);
-      closed |= reason.kind() == MqException.Kind.CLOSED;
+      if (reason.kind() == MqException.Kind.CLOSED) {
+        closed.complete(null);
+      }
       fetcher.notifyAll();
     }
   }

@@ -22,9 +22,6 @@ final class ReadActivity {
   /** How many calls that loop can run at a time. It is 0 once the loop starts no more calls. */
   private int slots;
 
-  /** Whether an error has ended the handler loop, and nothing has polled since. */
-  private boolean loopEnded;
-
   ReadActivity(Fetcher fetcher, HandlerCalls calls) {
     this.fetcher = fetcher;
     this.calls = calls;
@@ -58,7 +55,6 @@ final class ReadActivity {
   void beginLoop(int concurrency) {
     handling = true;
     slots = concurrency;
-    loopEnded = false;
   }
 
   void stopLoop() {
@@ -80,25 +76,13 @@ final class ReadActivity {
     }
   }
 
-  void setLoopEnded(boolean ended) {
-    synchronized (fetcher) {
-      loopEnded = ended;
-    }
-  }
-
-  boolean hasLoopEnded() {
-    synchronized (fetcher) {
-      return loopEnded;
-    }
-  }
-
   boolean absentFor(Duration interval) {
     synchronized (fetcher) {
       if (handling) {
         long hung = calls.countLeftBehind();
         return calls.anyOverdue(interval) || hung > 0 && hung >= slots;
       }
-      return !polling && (loopEnded || System.nanoTime() - activeNanos > interval.toNanos());
+      return !polling && System.nanoTime() - activeNanos > interval.toNanos();
     }
   }
 

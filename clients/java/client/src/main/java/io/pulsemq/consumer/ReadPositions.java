@@ -16,9 +16,6 @@ final class ReadPositions {
   /** The last record that a poll returned, unless its partition's position has moved since. */
   @Nullable ConsumerRecord last;
 
-  /** The record that a close has taken back while its inline handler was still running. */
-  @Nullable ConsumerRecord abandoned;
-
   ReadPositions(Fetcher fetcher, GroupOffsets offsets) {
     this.fetcher = fetcher;
     this.offsets = offsets;
@@ -32,11 +29,6 @@ final class ReadPositions {
 
   /** Returns the record's partition, or null if the record doesn't count as handed out. */
   GroupOffsets.@Nullable Progress mark(ConsumerRecord record) {
-    if (abandoned != null
-        && abandoned.offset() == record.offset()
-        && abandoned.partition().equals(record.partition())) {
-      restoreAbandoned();
-    }
     GroupOffsets.Progress progress = offsets.owned().get(record.partition());
     if (progress == null || record.offset() >= progress.given.offset()) {
       return null;
@@ -55,18 +47,6 @@ final class ReadPositions {
       progress.given = next;
       progress.processed = next;
       offsets.activate(progress);
-    }
-  }
-
-  /** Lets commits cover the abandoned record again, because its handler has finished it. */
-  void restoreAbandoned() {
-    synchronized (fetcher) {
-      if (abandoned != null && offsets.owned().containsKey(abandoned.partition())) {
-        GroupOffsets.Progress progress = offsets.owned().get(abandoned.partition());
-        progress.given = Place.after(abandoned);
-        offsets.activate(progress);
-      }
-      abandoned = null;
     }
   }
 
@@ -129,9 +109,6 @@ final class ReadPositions {
     Partition partition = progress.ownership.partition();
     if (last != null && last.partition().equals(partition)) {
       last = null;
-    }
-    if (abandoned != null && abandoned.partition().equals(partition)) {
-      abandoned = null;
     }
     Place to = position instanceof Position.Offset at ? Place.at(at.offset()) : Place.UNKNOWN;
     if (to.offset() < progress.given.offset()) {

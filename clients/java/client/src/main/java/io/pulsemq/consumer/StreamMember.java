@@ -203,12 +203,7 @@ final class StreamMember implements Membership.Listener {
     if (membership == null && !absent) {
       membership = new Membership(cluster, settings.membership(), this, hasJoined);
     } else if (membership != null && absent) {
-      boolean loopEnded = handout.activity.hasLoopEnded();
-      if (loopEnded) {
-        // Otherwise, each partition's error would end another call, long after the fault.
-        handout.dropTemporaryErrors();
-      }
-      warnOfLeaving(loopEnded);
+      warnOfLeaving();
       handout.withhold(
           () -> {
             handover.awaitHealthyCalls(rebalanceDeadline());
@@ -222,7 +217,7 @@ final class StreamMember implements Membership.Listener {
     }
   }
 
-  private void warnOfLeaving(boolean loopEnded) {
+  private void warnOfLeaving() {
     synchronized (fetcher) {
       if (!handout.calls.isEmpty()) {
         LOG.log(
@@ -236,9 +231,9 @@ final class StreamMember implements Membership.Listener {
     }
     LOG.log(
         Level.WARNING,
-        "{1}; leaving group {0} until the next poll",
+        "no poll for {1}; leaving group {0} until the next poll",
         group(),
-        loopEnded ? "handle failed" : "no poll for " + settings.pollInterval());
+        settings.pollInterval());
   }
 
   private Deadline rebalanceDeadline() {
@@ -329,7 +324,6 @@ final class StreamMember implements Membership.Listener {
         }
       }
       handout.calls.abandon();
-      handout.abandonInlineCall();
       handout.abandon();
       if (closeBy == null) {
         closeBy = deadline;

@@ -33,11 +33,6 @@ public final class PollErrors {
     }
   }
 
-  /** Discards the temporary errors that no poll has thrown yet. */
-  public void dropTemporary() {
-    pending.values().removeIf(MqException::temporary);
-  }
-
   /** Returns whether the member has failed or was closed. */
   public boolean hasEnded() {
     return end != null;

@@ -36,8 +36,10 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
 import java.util.function.Supplier;
 import java.util.logging.Logger;
 import java.util.logging.SimpleFormatter;
@@ -166,24 +168,19 @@ class MemberTest {
   }
 
   @Test
-  void aFailedHandlerLoopLeavesUntilTheNextPoll() throws Exception {
+  void aHandlerLoopOutlastsATemporaryError() throws Exception {
     GroupConsumer consumer = builder.build();
+    var handled = new CompletableFuture<ConsumerRecord>();
+    Callable<Void> loop =
+        () -> {
+          consumer.handle(handled::complete);
+          return null;
+        };
+    new Thread(new FutureTask<>(loop)).start();
     assign();
     fake.next(Command.FETCH).fail(DENIED);
-    assertThatThrownBy(() -> consumer.handle(record -> {})).matches(MemberTest::isTemporary);
-    fake.next(Command.LEAVE_GROUP).respond(new LeaveGroupResponse(1)::write);
-    consumer.poll(1, Duration.ZERO);
-    assign();
-  }
-
-  @Test
-  void aMemberThatHasLeftDropsItsOtherPartitionsErrors() throws Exception {
-    fake.on(Command.FETCH_OFFSETS, request -> request.fail(DENIED));
-    GroupConsumer consumer = builder.build();
-    assign(fake.next(Command.JOIN_GROUP), 8);
-    assertThatThrownBy(() -> consumer.handle(record -> {})).matches(MemberTest::isTemporary);
-    fake.next(Command.LEAVE_GROUP).respond(new LeaveGroupResponse(1)::write);
-    assertThat(consumer.poll(1, Duration.ZERO)).isEmpty();
+    deliver(1, 1);
+    assertThat(handled.get().offset()).isZero();
   }
 
   @Test
