@@ -32,6 +32,8 @@ public class MqException extends RuntimeException {
     BUFFER_FULL,
     /** The client, producer or consumer is closed. */
     CLOSED,
+    /** The application moved on without acking a message or job, which will be redelivered. */
+    UNFINISHED,
     /** The thread was interrupted. Its interrupt flag has been restored. */
     INTERRUPTED,
     /** The client received data that violates the protocol. */

@@ -107,13 +107,13 @@ public class Transaction {
   }
 
   /**
-   * Commits the offset after a message if the transaction commits, which also covers the earlier
-   * messages of its partition. Call this before anything that can fail.
+   * Acks a message and commits its offset if the transaction commits. Call this for each message,
+   * before anything that can fail. The transaction aborts with the cause {@code UNFINISHED} if an
+   * earlier message of the partition is not acked. It may span several polls.
    *
    * <p>Process each partition in order, with one transaction at a time. After an abort, the next
-   * poll returns to the committed offsets, so discard the messages that you still have. Before that
-   * poll you can retry the message, or skip it with {@link GroupConsumer#markProcessed}. If you
-   * poll again before you call this method, turn off {@link GroupConsumer.Builder#autoMark}.
+   * poll redelivers all unfinished messages, so discard those that you still have. Before that poll
+   * you can retry the message, or skip it with {@link GroupConsumer#markProcessed}.
    *
    * @param consumer the consumer that returned the message
    */
@@ -189,6 +189,7 @@ public class Transaction {
       if (firstFailure != null) {
         throw firstFailure;
       }
+      offsets.beginCommit();
       jobs.beginCommit();
       commit();
     } catch (OutcomeUnknownException e) {

@@ -10,25 +10,23 @@ import io.pulsemq.internal.JvmExit;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollingIterator;
 import io.pulsemq.internal.Require;
-import io.pulsemq.internal.SequentialSpliterator;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.GroupKind;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.Spliterator;
 import java.util.stream.Collectors;
 
 /**
  * A consumer in a consumer group. Each partition is read by one consumer, in order, with
  * at-least-once delivery.
  *
- * <p>A message counts as processed when its handler returns or the next poll begins, and its offset
- * is committed in the background. Closing the consumer does not commit the current message. If
- * processing fails, seek back to the message before you poll again; {@link #iterator}, {@link
- * #handle} and {@link #handleBatches} do that for you.
+ * <p>A message is finished when its {@linkplain #handle handler} succeeds, or when you {@link #ack}
+ * it. Each partition is committed in the background, up to its first unfinished message. Polling
+ * and closing finish nothing.
  *
  * <p>Only one thread may poll at a time. All other methods are thread-safe. Seeking or pausing an
  * unassigned partition does nothing, because a rebalance can move a partition at any time.
@@ -56,7 +54,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     fetcher = new Fetcher(cluster, reading);
     offsets = new GroupOffsets(cluster, group(), fetcher);
     fetcher.onGap(offsets::noteGap);
-    handout = new Handout(fetcher, offsets, settings.autoMark, settings.pollInterval);
+    handout = new Handout(fetcher, offsets, settings);
     member = new StreamMember(this);
     cluster.register(this, deadline -> member.close(deadline, false));
     member.start();
@@ -87,18 +85,25 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * expires. The first poll returns up to 100 messages, and later ones grow to as many as you
    * process in a quarter of the poll interval.
    *
+   * <p>Ack every message before the next poll. Otherwise that poll fails with {@code UNFINISHED},
+   * and the one after it returns the message again. To ack later, see {@link Builder#autoMark}.
+   *
    * @throws PartitionException if one partition failed; the others are still being read
    * @throws MqException if the group rejected the consumer; unless the error is {@linkplain
    *     MqException#temporary temporary}, the consumer has left and every later poll also throws
    */
   public List<ConsumerRecord> poll(int max, Duration timeout) {
+    return read(Require.positive("max", max), timeout, false);
+  }
+
+  private List<ConsumerRecord> read(int max, Duration timeout, boolean byLoop) {
     if (handout.activity.absentFor(settings.pollInterval)) {
       handout.activity.touch();
       member.wake();
     }
     List<ConsumerRecord> records;
     try {
-      records = handout.poll(Require.positive("max", max), Deadline.after(timeout));
+      records = handout.poll(max, Deadline.after(timeout), byLoop);
     } catch (PartitionException e) {
       partitionFailed(e);
       throw e;
@@ -120,31 +125,14 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   }
 
   /**
-   * Returns an iterator that waits for each message until the consumer is closed. If the previous
-   * loop exited early, its last message is redelivered unless it was marked or committed. So is the
-   * message during which the thread was interrupted, because its work may have been cut short.
+   * Returns an iterator that waits for each message until the consumer is closed. Each step is a
+   * {@link #poll} of one message, so ack it before you advance. If the previous loop exited early,
+   * its last message is redelivered unless it was acked.
    */
   @Override
   public Iterator<ConsumerRecord> iterator() {
-    handout.takeBack();
-    return new PollingIterator<>(
-        (max, timeout) -> {
-          if (Thread.currentThread().isInterrupted()) {
-            handout.takeBack();
-          }
-          return poll(max, timeout);
-        });
-  }
-
-  /**
-   * Works like {@link #iterator}. A parallel stream throws {@link IllegalStateException}, unless
-   * {@code autoMark} is off.
-   */
-  @Override
-  public Spliterator<ConsumerRecord> spliterator() {
-    return settings.autoMark
-        ? new SequentialSpliterator<>(iterator(), "call poll, and process its list in parallel")
-        : Iterable.super.spliterator();
+    handout.endIteration();
+    return new PollingIterator<>((max, timeout) -> read(max, timeout, true));
   }
 
   /**
@@ -172,10 +160,13 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   /**
    * Calls the handler with up to {@code max} buffered messages of one partition, and blocks until
    * the consumer is closed. The handler runs on {@linkplain Builder#concurrency concurrency}
-   * threads, with one call at a time for each partition. A batch counts as processed when its call
-   * returns, and {@link #commit} never covers a running call.
+   * threads, with one call at a time for each partition.
    *
-   * <p>If the handler throws, this method waits for the other calls and throws that exception. The
+   * <p>A batch is finished when its handler has returned, and the messages that the handler sent
+   * are stored. The next call doesn't wait for those sends. If one fails and the application hasn't
+   * received its error, the handler has failed.
+   *
+   * <p>If the handler fails, this method waits for the other calls and throws that exception. The
    * whole batch is redelivered. Interrupting the calling thread also ends the loop after the
    * running calls. A call is itself interrupted if its partition moves, a close times out or it
    * outlasts the poll interval. In the last case, its batch may be redelivered while it still runs.
@@ -189,16 +180,31 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   }
 
   /**
-   * Marks this message and all earlier ones in its partition as processed, so the next commit
-   * includes them. After an aborted transaction, this skips them.
+   * Finishes one message. Acks may come in any order and from any thread, and never wait. An ack
+   * does nothing if the message was already acked, or if its partition has moved or been rewound.
    */
-  public void markProcessed(ConsumerRecord record) {
-    handout.mark(record);
+  public void ack(ConsumerRecord record) {
+    handout.ack(record, false);
+  }
+
+  /** Works like {@link #ack(ConsumerRecord)} for each of the messages. */
+  public void ack(Collection<ConsumerRecord> records) {
+    handout.ack(records);
   }
 
   /**
-   * Commits every message returned so far, and waits for the commit to finish. It fails for a
-   * partition whose transaction is open, or did not commit since the last poll.
+   * Works like {@link #ack(ConsumerRecord)}, and can also skip a message whose transaction was
+   * aborted.
+   */
+  public void markProcessed(ConsumerRecord record) {
+    handout.ack(record, true);
+  }
+
+  /**
+   * Acks the messages of the last poll, commits, and waits for the commit to finish. It fails with
+   * {@code UNFINISHED} if a message of an earlier poll is not acked, or if a handler calls it
+   * before acking its own messages. It also fails for a partition whose transaction is open, or did
+   * not commit since the last poll. In a rebalance listener, it acks nothing.
    *
    * <p>It fails with {@code STALE_EPOCH} if a partition of the last poll has moved. After a close,
    * it still stores the offsets, unless another consumer has taken over or {@link
@@ -208,7 +214,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * healthy partitions and report the timeout without waiting again.
    */
   public void commit() {
-    var covered = handout.markAll();
+    var covered = handout.beginCommit(!member.isCurrentThread());
     commitMarked();
     if (handout.lostUncommitted(covered)) {
       throw new MqException(
@@ -222,9 +228,9 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     }
   }
 
-  /** Commits only the messages marked as processed, and waits for the commit to finish. */
+  /** Commits up to each partition's first unfinished message, and waits for the commit. */
   public void commitMarked() {
-    handout.noteCommit();
+    handout.activity.touch();
     try {
       offsets.commitAndWait();
     } catch (MqException e) {
@@ -239,8 +245,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   }
 
   /**
-   * Moves the read position of a partition. The committed offset never moves backward; use {@code
-   * Admin.seekGroup} for that.
+   * Moves the read position of a partition. Its unfinished messages no longer need an ack. The
+   * committed offset never moves backward; use {@code Admin.seekGroup} for that.
    */
   public void seek(Partition partition, Position position) {
     handout.positions.seek(partition, fetcher.pin(partition, position));
@@ -289,7 +295,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
 
   /**
    * Returns whether a rebalance is waiting for the messages of the last poll. To let it proceed
-   * sooner, seek back to each partition's first unprocessed message and poll again.
+   * sooner, pass the unprocessed messages to {@link #putBack}.
    */
   public boolean isRebalanceWaiting() {
     return handout.holdsRevoked();
@@ -411,8 +417,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     }
 
     /**
-     * Sets how long the consumer can go without polling, marking or committing before it leaves the
-     * group. The default is 5 minutes.
+     * Sets how long the consumer can go without polling, acking or committing before it leaves the
+     * group. It also limits how long a message can stay unfinished. The default is 5 minutes.
      */
     public Builder pollInterval(Duration interval) {
       pollInterval = Require.positive("pollInterval", interval);
@@ -435,8 +441,9 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     }
 
     /**
-     * Sets whether a handler's return or the next poll marks messages as processed. If false, only
-     * {@code markProcessed} and {@code commit} do. The default is true.
+     * Pass false for manual mode, in which you can poll again before you ack, as with threads or a
+     * bulk writer. A poll then fails with {@code UNFINISHED} only if a message has been unfinished
+     * for the {@linkplain #pollInterval poll interval}. Handlers work the same in both modes.
      */
     public Builder autoMark(boolean on) {
       autoMark = on;

@@ -55,24 +55,29 @@ final class GroupOffsets {
   /** Whether the member has closed. It keeps its partitions' epochs, for a late commit. */
   boolean released;
 
-  /** Whether the application has marked or committed, here or in an earlier member. */
-  boolean groupCommits;
-
   static final class Progress {
     final Ownership ownership;
     final Backoff backoff = Backoff.retry();
+    final OpenRecords open = new OpenRecords();
 
-    /** Behind the last record that was handed out. */
+    /** The position after the last record that was handed out. */
     Place given = Place.UNKNOWN;
 
-    Place processed = Place.UNKNOWN;
+    private Place processed = Place.UNKNOWN;
+
+    /** Whether records were finished since {@link #processed} was computed. */
+    private boolean advanced;
+
     long committed = -1;
+
+    /** The first offset of the last read, or {@code Long.MAX_VALUE} if it had none here. */
+    long readFrom = Long.MAX_VALUE;
+
+    /** The number of handler calls that have returned, and wait for their sends. */
+    int sending;
 
     /** The lowest offset that was handed out. */
     long firstGiven = Long.MAX_VALUE;
-
-    /** Whether the group had no offset at the takeover. */
-    boolean fromStart;
 
     /** Whether a handler was still running when the member gave up the partition. */
     boolean callCanceled;
@@ -97,14 +102,47 @@ final class GroupOffsets {
       this.ownership = ownership;
     }
 
+    /** Returns the position before which all records are finished. */
+    Place processed() {
+      if (advanced) {
+        Place first = open.isEmpty() ? given : open.first();
+        setProcessed(acks.held.hasBelow(first.offset()) ? acks.held.first() : first);
+      }
+      return processed;
+    }
+
+    void setProcessed(Place place) {
+      processed = place;
+      advanced = false;
+    }
+
+    /** Returns whether the application is expected to ack some of the records. */
+    boolean isBusy() {
+      return !open.isEmpty() && !acks.rewind && !lost;
+    }
+
+    /** Finishes the open records in [base, next), unless they await their redelivery. */
+    void finish(long base, long next) {
+      advanced |= !acks.rewind && open.remove(base, next);
+    }
+
+    /** Finishes an open record, even if its transaction was aborted. */
+    void skip(long offset) {
+      if (!acks.unknown && open.remove(offset, offset + 1)) {
+        advanced = true;
+        acks.rewind &= !open.isEmpty() || acks.open != null;
+      }
+    }
+
     /** Returns the position after the processed records, and after a gap that follows them. */
     Place toCommit() {
-      boolean reached = processed.offset() >= gapStart || given.offset() < 0 && !moved;
-      return reached && gapEnd.offset() > processed.offset() ? gapEnd : processed;
+      Place done = processed();
+      boolean reached = done.offset() >= gapStart || given.offset() < 0 && !moved;
+      return reached && gapEnd.offset() > done.offset() ? gapEnd : done;
     }
 
     boolean needsCommit() {
-      return !lost && !acks.blocked() && toCommit().offset() > committed;
+      return !lost && !acks.inDoubt() && toCommit().offset() > committed;
     }
 
     /** Returns whether a record before this position was handed out, and is not committed. */
@@ -113,43 +151,19 @@ final class GroupOffsets {
     }
 
     private boolean isIdle() {
-      return !acks.blocked() && !needsCommit() && given.offset() <= processed.offset();
+      return !acks.blocked() && !needsCommit() && open.isEmpty();
     }
 
     boolean offline() {
       return timedOut > committed && needsCommit();
     }
 
-    /**
-     * Returns where reading continues after an abort. That is the committed offset, unless the
-     * group has none or the application has moved to another position.
-     */
-    long resume() {
-      long safe = Math.min(acks.first, Math.min(committed, processed.offset()));
-      return Math.max(safe, Math.max(acks.began, acks.acked));
-    }
-
-    /** Returns whether the last record of an aborted transaction is still unacknowledged. */
-    boolean awaitsRetry() {
-      return acks.rewind && acks.failed >= resume();
-    }
-
-    /** Notes that the transaction for the record at this offset did not commit. */
-    void needRewind(long offset) {
-      if (!awaitsRetry() || offset < acks.failed) {
-        acks.failed = offset;
-      }
-      acks.rewind = true;
-    }
-
     void transactionCommitted() {
-      acks.acked = acks.staged.offset();
-      // A pending rewind must not pass the records of the transaction that caused it.
-      acks.first = acks.rewind ? acks.acked : Long.MAX_VALUE;
-      committed = Math.max(committed, acks.acked);
-      if (acks.acked > processed.offset()) {
-        processed = acks.staged;
-      }
+      acks.held.clear();
+      open.remove(0, acks.staged.offset());
+      acks.rewind &= !open.isEmpty();
+      committed = Math.max(committed, acks.staged.offset());
+      advanced = true;
     }
   }
 
@@ -196,11 +210,11 @@ final class GroupOffsets {
     }
   }
 
-  /** Returns the partitions whose marked records can no longer be committed after a close. */
+  /** Returns the partitions whose acked records can no longer be committed after a close. */
   Set<Partition> lostAfterClose() {
     synchronized (monitor) {
       return released
-          ? where(each -> each.lost && each.uncommittedBefore(each.processed))
+          ? where(each -> each.lost && each.uncommittedBefore(each.processed()))
           : Set.of();
     }
   }

@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The running calls of a {@link HandlerLoop}, at most one for each partition. A partition stays
@@ -20,8 +21,14 @@ final class HandlerCalls {
   /** Canceled calls that have outlasted the poll interval. They keep only their threads. */
   private final Map<Partition, Call> detached = new HashMap<>();
 
+  /** The number of calls that have returned, and wait for their sends. */
+  private int sending;
+
+  /** Whether a close has stopped waiting for the calls. */
+  private boolean abandoned;
+
   enum State {
-    /** A successful return finishes the call's records. In the other states, it doesn't. */
+    /** A successful return finishes the call's records, unless the call was interrupted. */
     RUNNING,
     /** The call has closed its own consumer. */
     CLOSING,
@@ -39,10 +46,11 @@ final class HandlerCalls {
 
     // The handler may change its list.
     final long firstOffset;
+    final long nextOffset;
     final int count;
 
-    /** The position after the records of the partition's earlier calls. */
-    final Place before;
+    /** A seek or a rewind replaces the partition's object. This call then finishes nothing. */
+    final PartitionAcks acks;
 
     State state = State.RUNNING;
 
@@ -54,9 +62,10 @@ final class HandlerCalls {
     Call(GroupOffsets.Progress progress, List<ConsumerRecord> records, PollLimit limit) {
       this.progress = progress;
       this.limit = limit;
-      firstOffset = records.get(0).offset();
+      firstOffset = records.getFirst().offset();
+      nextOffset = records.getLast().offset() + 1;
       count = records.size();
-      before = progress.given;
+      acks = progress.acks;
     }
 
     /** Adapts the size of later batches to the time that this call has taken. */
@@ -121,15 +130,33 @@ final class HandlerCalls {
     return running.keySet();
   }
 
-  /** Returns the position after a partition's returned records, except those of a running call. */
-  Place committable(GroupOffsets.Progress progress) {
+  /** Returns whether a partition's open records belong to calls. */
+  boolean has(GroupOffsets.Progress progress) {
     Call call = running.get(progress.ownership.partition());
-    if (call == null || call.progress != progress) {
-      return progress.given;
-    }
-    long before = call.before.offset();
-    boolean movedBack = before > Math.min(call.firstOffset, progress.given.offset());
-    return movedBack || before < progress.processed.offset() ? Place.UNKNOWN : call.before;
+    return progress.sending > 0 || call != null && call.progress == progress;
+  }
+
+  @Nullable Call ofCurrentThread() {
+    return all().filter(call -> call.thread == Thread.currentThread()).findAny().orElse(null);
+  }
+
+  /** Counts a call that begins (1) or ends (-1) its wait for sends. */
+  void addSending(Call call, int change) {
+    sending += change;
+    call.progress.sending += change;
+  }
+
+  boolean isSending(GroupOffsets.Progress progress) {
+    return progress.sending > 0 && !abandoned;
+  }
+
+  boolean areAbandoned() {
+    return abandoned;
+  }
+
+  /** Returns whether a call whose result can still count is running or waits for its sends. */
+  boolean anyUnfinished() {
+    return sending > 0 && !abandoned || anyRunning(partition -> true);
   }
 
   /** Returns whether a call has outlasted the interval, and the member has yet to leave for it. */
@@ -150,10 +177,6 @@ final class HandlerCalls {
     return all().filter(call -> call.leftBehind).count();
   }
 
-  boolean areAllLeftBehind() {
-    return !any(call -> !call.leftBehind);
-  }
-
   boolean isLeftBehind(Partition partition) {
     Call call = running.get(partition);
     return call != null && call.leftBehind;
@@ -167,7 +190,7 @@ final class HandlerCalls {
 
   /** Returns whether the loop has a call to wait for. */
   boolean anyAwaited() {
-    return any(call -> call.state != State.ABANDONED);
+    return sending > 0 && !abandoned || any(call -> call.state != State.ABANDONED);
   }
 
   private boolean any(Predicate<Call> condition) {
@@ -198,6 +221,7 @@ final class HandlerCalls {
   }
 
   void abandon() {
+    abandoned = true;
     all()
         .filter(call -> call.state != State.CLOSING)
         .forEach(call -> call.interrupt(State.ABANDONED));

@@ -7,6 +7,7 @@ import io.pulsemq.consumer.HandlerCalls.Call;
 import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
+import io.pulsemq.producer.HandlerSends;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
@@ -109,31 +110,74 @@ final class HandlerLoop {
       }
       call = handout.beginCall(records, limit);
     }
+    var sends = new HandlerSends();
     Throwable thrown = null;
     try {
       consumer.received(records);
-      handler.handle(records);
+      sends.collect(() -> handler.handle(records));
     } catch (Throwable e) {
       thrown = e;
     }
-    finish(call, thrown);
+    returned(call, sends, thrown);
     return true;
   }
 
-  private void finish(Call call, @Nullable Throwable thrown) {
+  /** Frees the call's partition. Its records stay open until its sends have ended. */
+  private void returned(Call call, HandlerSends sends, @Nullable Throwable thrown) {
     synchronized (fetcher) {
       // The call's interrupt must not reach the next one.
       Thread.interrupted();
-      if (call.wasInterrupted() || handout.activity.absentFor(pollInterval)) {
+      long now = System.nanoTime();
+      if (call.wasInterrupted() || now - call.startedNanos > pollInterval.toNanos()) {
         consumer.member.wake();
       }
-      long now = System.nanoTime();
       call.adaptLimit(now);
       fetcher.addHandlerTime(call.progress.ownership.partition(), now - call.startedNanos);
-      handout.endCall(call, thrown == null);
-      if (thrown != null && !call.wasInterrupted()) {
+      handout.calls.remove(call);
+      if (call.wasInterrupted()) {
+        giveBack(call);
+      } else if (thrown != null) {
+        giveBack(call);
         stop(thrown);
+      } else if (sends.ended().isDone()) {
+        finish(call, sends);
+      } else {
+        handout.calls.addSending(call, 1);
+        sends.ended().thenRun(() -> sendsEnded(call, sends));
       }
+      fetcher.notifyAll();
+    }
+  }
+
+  private void sendsEnded(Call call, HandlerSends sends) {
+    synchronized (fetcher) {
+      handout.calls.addSending(call, -1);
+      finish(call, sends);
+      fetcher.notifyAll();
+    }
+  }
+
+  private void finish(Call call, HandlerSends sends) {
+    GroupOffsets.Progress progress = call.progress;
+    if (!sends.hasFailed()) {
+      if (progress.acks == call.acks) {
+        progress.finish(call.firstOffset, call.nextOffset);
+      }
+      return;
+    }
+    boolean ackedByHandler =
+        call.nextOffset <= progress.given.offset()
+            && progress.open.ceiling(call.firstOffset) >= call.nextOffset;
+    giveBack(call);
+    // A failure that can't be the call's result is left to the producer's flush or close.
+    if (!ackedByHandler && consumer.offsets.isOwned(progress) && !handout.calls.areAbandoned()) {
+      stop(sends.takeFailure());
+    }
+  }
+
+  private void giveBack(Call call) {
+    if (call.progress.acks == call.acks) {
+      handout.positions.giveBack(call.progress, call.firstOffset, call.nextOffset);
     }
   }
 

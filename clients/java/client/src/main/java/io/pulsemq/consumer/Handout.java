@@ -2,20 +2,21 @@ package io.pulsemq.consumer;
 
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
-import io.pulsemq.Position;
+import io.pulsemq.consumer.GroupOffsets.Progress;
 import io.pulsemq.consumer.HandlerCalls.Call;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.PollErrors;
+import io.pulsemq.internal.Unfinished;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
-import org.jspecify.annotations.Nullable;
+import java.util.function.Predicate;
 
 /** Hands a member's records to the application, and knows which ones it is working on. */
 final class Handout {
@@ -25,20 +26,13 @@ final class Handout {
   final HandlerCalls calls = new HandlerCalls();
   final ReadActivity activity;
   final ReadPositions positions;
+  final OpenReads reads;
   final Rewinds rewinds;
   private final Fetcher fetcher;
   private final GroupOffsets offsets;
-  private final boolean autoMark;
+  private final Duration pollInterval;
   private final PollLimit limit;
   private final PollErrors errors = new PollErrors();
-
-  /** The partitions of the last poll's records, until the next poll. */
-  private final Set<GroupOffsets.Progress> atHand = new LinkedHashSet<>();
-
-  /** The same partitions. They stay here after a close, because a commit still covers them. */
-  private final Set<GroupOffsets.Progress> lastRead = new LinkedHashSet<>();
-
-  private @Nullable Thread holder;
   private Deadline sessionEnd = Deadline.never();
   private int withheld;
 
@@ -46,20 +40,21 @@ final class Handout {
   private int returned;
   private long returnedNanos;
 
-  Handout(Fetcher fetcher, GroupOffsets offsets, boolean autoMark, Duration pollInterval) {
+  Handout(Fetcher fetcher, GroupOffsets offsets, GroupConsumer.Settings settings) {
     this.fetcher = fetcher;
     this.offsets = offsets;
-    this.autoMark = autoMark;
+    pollInterval = settings.pollInterval();
     limit = new PollLimit(pollInterval);
     activity = new ReadActivity(fetcher, calls);
     positions = new ReadPositions(fetcher, offsets);
+    reads = new OpenReads(offsets, positions, calls, settings);
     rewinds = new Rewinds(fetcher, offsets, positions, calls);
   }
 
-  List<ConsumerRecord> poll(int max, Deadline deadline) {
+  List<ConsumerRecord> poll(int max, Deadline deadline, boolean byLoop) {
     List<ConsumerRecord> records = new ArrayList<>();
     synchronized (fetcher) {
-      beginRead();
+      checkReadable();
       if (returned > 0) {
         limit.processed(returned, System.nanoTime() - returnedNanos);
         returned = 0;
@@ -67,81 +62,65 @@ final class Handout {
       int count = limit.atMost(max);
       activity.beginPoll();
       try {
-        deadline.await(fetcher, () -> take(() -> fetcher.take(records, count)));
+        reads.begin();
+        while (!reads.limit(deadline).await(fetcher, () -> take(() -> fetcher.take(records, count)))
+            && !deadline.passed()) {
+          reads.failIfOverdue();
+        }
       } finally {
         activity.endPoll();
       }
       returned = records.size();
       returnedNanos = activity.activeNanos();
-      holder = Thread.currentThread();
-      for (ConsumerRecord record : records) {
-        GroupOffsets.Progress progress = offsets.owned().get(record.partition());
-        positions.give(progress, record, record);
-        positions.last = record;
-        if (atHand.add(progress)) {
-          lastRead.add(progress);
-          offsets.activate(progress);
-        }
-      }
+      reads.delivered(records, byLoop, returnedNanos);
     }
     return records;
   }
 
-  private void beginRead() {
+  /** A call that fails here is not a read, so a later commit still covers the last one. */
+  private void checkReadable() {
     activity.checkNoReader();
-    if (autoMark) {
-      atHand.forEach(this::markGiven);
-    }
     abandon();
-    lastRead.clear();
-    activity.beginRead();
+    if (errors.hasEnded()) {
+      errors.throwNext();
+    }
+    Deadline.throwIfInterrupted();
+  }
+
+  /** Gives back the current record of a loop that the application has left. */
+  void endIteration() {
+    synchronized (fetcher) {
+      reads.endLoop();
+    }
   }
 
   void beginLoop(int concurrency) {
     synchronized (fetcher) {
       activity.checkNoReader();
-      takeBack();
-      beginRead();
+      abandon();
+      if (!errors.hasEnded()) {
+        reads.beginHandlerLoop();
+      }
       returned = 0;
       activity.beginLoop(concurrency);
     }
   }
 
-  // The loop calls the next three methods while it holds the monitor.
+  // The loop calls the next two methods while it holds the monitor.
 
   boolean takeForCall(List<ConsumerRecord> records, int max) {
     return take(() -> fetcher.takeOne(records, max, calls.busy()));
   }
 
   Call beginCall(List<ConsumerRecord> records, PollLimit batchLimit) {
-    GroupOffsets.Progress progress = offsets.owned().get(records.getFirst().partition());
+    Progress progress = offsets.owned().get(records.getFirst().partition());
     var call = new Call(progress, records, batchLimit);
     calls.add(call);
-    positions.give(progress, records.getFirst(), records.getLast());
-    offsets.activate(progress);
+    positions.give(progress, records, 0, records.size(), 0);
     return call;
   }
 
-  /** Finishes a call's records, or else delivers those again that no transaction acknowledged. */
-  void endCall(Call call, boolean succeeded) {
-    calls.remove(call);
-    GroupOffsets.Progress progress = call.progress;
-    if (succeeded && call.state == HandlerCalls.State.RUNNING) {
-      if (autoMark) {
-        markGiven(progress);
-      }
-    } else if (offsets.isOwned(progress)
-        && !(succeeded && call.state == HandlerCalls.State.CLOSING)) {
-      long from = Math.max(call.firstOffset, progress.acks.coveredEnd());
-      if (from < progress.given.offset()) {
-        positions.move(progress, Position.offset(from));
-      }
-    }
-    activity.beginRead();
-    fetcher.notifyAll();
-  }
-
-  void detachOverdueCalls(Duration pollInterval) {
+  void detachOverdueCalls() {
     synchronized (fetcher) {
       if (calls.detachOverdue(pollInterval)) {
         fetcher.notifyAll();
@@ -167,75 +146,102 @@ final class Handout {
     }
   }
 
-  private void markGiven(GroupOffsets.Progress progress) {
-    Place end = calls.committable(progress);
-    if (end.offset() >= 0) {
-      progress.processed = end;
-    }
-  }
-
-  /** Marks the records that a commit covers, and returns where they end in each partition. */
-  Map<GroupOffsets.Progress, Place> markAll() {
+  /**
+   * Prepares a commit, and returns where it must reach in each partition. A rebalance listener
+   * doesn't ack the last read, because the polling thread may be working on it.
+   */
+  Map<Progress, Place> beginCommit(boolean ackLastRead) {
     synchronized (fetcher) {
-      Set<GroupOffsets.Progress> covered = new LinkedHashSet<>(lastRead);
-      if (offsets.released) {
-        covered.addAll(offsets.owned().values());
-      } else {
-        offsets.active().stream().filter(offsets::isOwned).forEach(covered::add);
+      reads.failIfEarlierAreOpen("before a commit of later messages");
+      Map<Progress, Place> ends = new HashMap<>();
+      Call own = calls.ofCurrentThread();
+      if (own != null) {
+        requireFinished(own);
+        ends.put(own.progress, Place.at(own.nextOffset));
       }
-      Map<GroupOffsets.Progress, Place> ends = new HashMap<>();
-      for (GroupOffsets.Progress progress : covered) {
-        markGiven(progress);
-        ends.put(progress, progress.processed);
+      if (ackLastRead) {
+        for (Progress progress : reads.last()) {
+          progress.finish(progress.readFrom, Long.MAX_VALUE);
+          ends.put(progress, progress.given);
+        }
+        fetcher.notifyAll();
+      }
+      for (Progress progress : offsets.released ? offsets.owned().values() : offsets.active()) {
+        if (offsets.released || offsets.isOwned(progress)) {
+          ends.putIfAbsent(progress, progress.processed());
+        }
       }
       return ends;
     }
   }
 
+  /** Fails a handler's commit that would report success without covering the handler's records. */
+  private void requireFinished(Call call) {
+    Progress progress = call.progress;
+    awaitSends(progress);
+    boolean decidedElsewhere =
+        !offsets.isOwned(progress) || progress.acks != call.acks || progress.acks.blocked();
+    if (!decidedElsewhere && progress.processed().offset() < call.nextOffset) {
+      positions.giveBack(progress, 0, Long.MAX_VALUE);
+      throw Unfinished.of(
+          progress.ownership.partition(),
+          progress.given.offset(),
+          "before its handler's commit",
+          "Add consumer.ack(record) before commit(), or just return from the handler");
+    }
+  }
+
+  /** Waits until the earlier handler calls of a partition have ended. Hold the monitor. */
+  void awaitSends(Progress progress) {
+    if (progress.sending > 0) {
+      Deadline.after(pollInterval).await(fetcher, () -> progress.sending == 0);
+    }
+  }
+
   /** Returns whether a partition has moved before the records up to its end were committed. */
-  boolean lostUncommitted(Map<GroupOffsets.Progress, Place> ends) {
+  boolean lostUncommitted(Map<Progress, Place> ends) {
     synchronized (fetcher) {
       return ends.keySet().stream()
           .anyMatch(each -> !offsets.isOwned(each) && each.uncommittedBefore(ends.get(each)));
     }
   }
 
-  /** Notes that the application marks or commits. That also restarts the poll interval. */
-  void noteCommit() {
+  /** Finishes a record if it is open. With {@code skip}, that works after an abort too. */
+  void ack(ConsumerRecord record, boolean skip) {
     synchronized (fetcher) {
-      offsets.groupCommits = true;
-      activity.touch();
+      finish(record, skip);
+      acked();
     }
   }
 
-  void mark(ConsumerRecord record) {
+  void ack(Collection<ConsumerRecord> records) {
     synchronized (fetcher) {
-      noteCommit();
-      if (calls.isDetachedHere(record.partition())) {
-        return;
-      }
-      GroupOffsets.Progress progress = positions.mark(record);
-      if (progress != null) {
-        rewinds.skip(progress, record);
-      }
+      records.forEach(record -> finish(record, false));
+      acked();
     }
   }
 
-  /** The last record comes again, if it is at hand and not marked. */
-  void takeBack() {
-    synchronized (fetcher) {
-      ConsumerRecord last = positions.last;
-      GroupOffsets.Progress progress = last == null ? null : offsets.owned().get(last.partition());
-      if (atHand.contains(progress) && progress.processed.offset() <= last.offset()) {
-        positions.redeliver(last);
-      }
+  private void finish(ConsumerRecord record, boolean skip) {
+    Progress progress = offsets.owned().get(record.partition());
+    if (progress == null || calls.isDetachedHere(record.partition())) {
+      return;
+    }
+    if (skip) {
+      progress.skip(record.offset());
+    } else {
+      progress.finish(record.offset(), record.offset() + 1);
     }
   }
 
-  /** Nobody waits for the records at hand any more, and no later poll marks them. */
+  private void acked() {
+    activity.touch();
+    fetcher.notifyAll();
+  }
+
+  /** Nobody waits for the records of the last read any more. */
   void abandon() {
     synchronized (fetcher) {
-      atHand.clear();
+      reads.release();
       fetcher.notifyAll();
     }
   }
@@ -247,45 +253,33 @@ final class Handout {
     }
   }
 
-  /** An open transaction counts as work, except when the consumer is closing. */
-  boolean isWorkingOn(Set<Partition> partitions) {
-    return atHand.stream().anyMatch(each -> partitions.contains(each.ownership.partition()))
-        || calls.anyRunning(partitions::contains)
-        || !errors.hasEnded()
-            && offsets.where(each -> each.acks.open != null).stream()
-                .anyMatch(partitions::contains);
+  /**
+   * Returns whether a handover has to wait. Once the member has ended, it waits for neither
+   * transactions nor the records of earlier reads.
+   */
+  boolean isWorkingOn(Set<Partition> partitions, boolean onlyLastRead) {
+    boolean running = !errors.hasEnded();
+    Predicate<Progress> working =
+        each ->
+            reads.isAtHand(each)
+                || calls.isSending(each)
+                || running && (each.acks.open != null || !onlyLastRead && each.isBusy());
+    return calls.anyRunning(partitions::contains)
+        || offsets.activeWhere(working).stream().anyMatch(partitions::contains);
   }
 
-  /** Returns whether the application may be about to commit records of these partitions. */
-  boolean awaitsCommit(Set<Partition> partitions) {
-    boolean idle = activity.wasIdleDuringHandover();
-    if (autoMark || !offsets.groupCommits || idle || errors.hasEnded()) {
-      return false;
-    }
-    // The handover itself commits the records that are marked.
-    return offsets
-        .activeWhere(
-            each ->
-                !each.lost
-                    && each.given.offset() > each.processed.offset()
-                    && each.uncommittedBefore(each.given))
-        .stream()
-        .anyMatch(partitions::contains);
-  }
-
-  /** Returns whether a partition of the last poll's records is no longer being read. */
+  /** Returns whether the application has records of a partition that is no longer being read. */
   boolean holdsRevoked() {
     synchronized (fetcher) {
-      return !atHand.isEmpty() && sessionEnd.passed()
-          || calls.anyRunning(partition -> !fetcher.partitions().contains(partition))
-          || atHand.stream()
-              .anyMatch(each -> !fetcher.partitions().contains(each.ownership.partition()));
+      Predicate<Partition> revoked = partition -> !fetcher.partitions().contains(partition);
+      return !reads.last().isEmpty() && sessionEnd.passed()
+          || calls.anyRunning(revoked)
+          || reads.last().stream().anyMatch(each -> revoked.test(each.ownership.partition()));
     }
   }
 
   boolean isWithAnotherThread() {
-    return !atHand.isEmpty() && holder != Thread.currentThread()
-        || calls.anyRunning(partition -> true);
+    return reads.isWithAnotherThread() || calls.anyUnfinished();
   }
 
   /** Hands nothing out while the action runs, and nothing ever again if it throws. */

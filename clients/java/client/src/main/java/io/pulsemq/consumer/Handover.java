@@ -2,7 +2,6 @@ package io.pulsemq.consumer;
 
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
-import io.pulsemq.Position;
 import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
@@ -24,7 +23,7 @@ import org.jspecify.annotations.Nullable;
 final class Handover {
   private static final Logger LOG = ClientLogger.of(StreamMember.class);
 
-  /** How often a handover that is waiting checks for a commit or an idle read. */
+  /** How often a handover that is waiting checks whether a commit is due. */
   private static final Duration HANDOVER_CHECK = Duration.ofMillis(50);
 
   private final Cluster cluster;
@@ -62,24 +61,11 @@ final class Handover {
       return null;
     }
     partitions.forEach(fetcher::remove);
-    handout.activity.beginHandover();
-    BooleanSupplier finished =
-        () ->
-            !handout.isWorkingOn(partitions)
-                && (hasRevokeCallback || !handout.awaitsCommit(partitions));
-    awaitWhileCommitting(deadline, finished);
-    boolean awaitedCommit;
+    // In manual mode, the callback can finish the records that the application has collected.
+    boolean onlyLastRead = hasRevokeCallback && !settings.autoMark();
+    awaitWhileCommitting(deadline, () -> !handout.isWorkingOn(partitions, onlyLastRead));
     synchronized (fetcher) {
-      awaitedCommit =
-          deadline.passed() && !handout.isWorkingOn(partitions) && !finished.getAsBoolean();
       handout.calls.cancel(partitions::contains);
-    }
-    if (awaitedCommit) {
-      LOG.log(
-          Level.WARNING,
-          "a rebalance of group {0} was delayed by messages that were not marked or committed;"
-              + " call markProcessed or commit sooner, or override onRevoked to skip this wait",
-          consumer.group());
     }
     tell(partitions, settings.listener()::onRevoked);
     return commits.commit(
@@ -92,7 +78,7 @@ final class Handover {
     BooleanSupplier finished =
         () -> {
           handout.calls.cancelOverdue(settings.pollInterval());
-          return !handout.calls.anyRunning(partition -> true);
+          return !handout.calls.anyUnfinished();
         };
     awaitWhileCommitting(deadline, finished);
     synchronized (fetcher) {
@@ -119,11 +105,10 @@ final class Handover {
     Set<Partition> uncommitted = new TreeSet<>();
     synchronized (fetcher) {
       handout.calls.cancel(partitions::contains);
-      boolean storesOffsets = settings.autoMark() || offsets.groupCommits;
       for (Partition partition : partitions) {
         fetcher.remove(partition);
         GroupOffsets.Progress progress = offsets.owned().remove(partition);
-        if (progress.callCanceled || storesOffsets && progress.uncommittedBefore(progress.given)) {
+        if (progress.callCanceled || progress.uncommittedBefore(progress.given)) {
           uncommitted.add(partition);
         }
       }
@@ -144,17 +129,6 @@ final class Handover {
       offsets.released = true;
       offsets.owned().values().forEach(progress -> progress.lost |= hasRevokeCallback);
       handout.calls.cancel(partition -> true);
-    }
-    if (!settings.autoMark() && settings.start() == Position.LATEST) {
-      Set<Partition> unstored = offsets.where(each -> each.fromStart && each.committed < 0);
-      if (!unstored.isEmpty()) {
-        LOG.log(
-            Level.WARNING,
-            "group {0} has no committed offset for {1}, so its next consumer starts at the latest"
-                + " message and skips those that arrive until then",
-            consumer.group(),
-            unstored);
-      }
     }
   }
 

@@ -2,19 +2,12 @@ package io.pulsemq.consumer;
 
 import java.time.Duration;
 
-/** Tracks whether the application is reading, idle or absent. The fetcher's monitor guards it. */
+/** Tracks whether the application is reading or absent. The fetcher's monitor guards it. */
 final class ReadActivity {
-  /** A read that has been pending for this long is not collecting a batch to commit. */
-  private static final Duration IDLE_READ = Duration.ofSeconds(1);
-
   private final Fetcher fetcher;
   private final HandlerCalls calls;
   private long activeNanos = System.nanoTime();
-  private long readBeganNanos;
   private boolean polling;
-
-  /** Whether an idle poll has ended since the last handover began. */
-  private boolean wasIdle;
 
   /** Whether a {@link HandlerLoop} is running. */
   private boolean handling;
@@ -38,16 +31,11 @@ final class ReadActivity {
     }
   }
 
-  void beginRead() {
-    readBeganNanos = System.nanoTime();
-  }
-
   void beginPoll() {
     polling = true;
   }
 
   void endPoll() {
-    wasIdle |= isIdle();
     polling = false;
     touch();
   }
@@ -84,20 +72,5 @@ final class ReadActivity {
       }
       return !polling && System.nanoTime() - activeNanos > interval.toNanos();
     }
-  }
-
-  void beginHandover() {
-    synchronized (fetcher) {
-      wasIdle = false;
-    }
-  }
-
-  boolean wasIdleDuringHandover() {
-    return wasIdle || isIdle();
-  }
-
-  private boolean isIdle() {
-    boolean reading = polling || handling && calls.areAllLeftBehind();
-    return reading && System.nanoTime() - readBeganNanos >= IDLE_READ.toNanos();
   }
 }

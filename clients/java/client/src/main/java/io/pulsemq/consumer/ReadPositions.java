@@ -2,56 +2,62 @@ package io.pulsemq.consumer;
 
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
+import io.pulsemq.consumer.GroupOffsets.Progress;
+import io.pulsemq.internal.Cluster;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /**
- * Moves the positions of a member's partitions as records are handed out, marked and delivered
- * again. The fetcher's monitor guards it.
+ * Moves the positions of a member's partitions as records are handed out and delivered again. The
+ * fetcher's monitor guards it.
  */
 final class ReadPositions {
   private final Fetcher fetcher;
   private final GroupOffsets offsets;
-
-  /** The last record that a poll returned, unless its partition's position has moved since. */
-  @Nullable ConsumerRecord last;
 
   ReadPositions(Fetcher fetcher, GroupOffsets offsets) {
     this.fetcher = fetcher;
     this.offsets = offsets;
   }
 
-  void give(GroupOffsets.Progress progress, ConsumerRecord first, ConsumerRecord end) {
-    progress.given = Place.after(end);
+  /** Opens the list's records from index {@code from} to index {@code to}, of one partition. */
+  void give(Progress progress, List<ConsumerRecord> records, int from, int to, long since) {
+    ConsumerRecord first = records.get(from);
+    ConsumerRecord last = records.get(to - 1);
+    if (first.offset() < progress.given.offset()) { // The log was truncated, or the offset reset.
+      discardFrom(progress, Place.at(first.offset()));
+    }
+    Place before = progress.gapEnd.offset() == first.offset() ? progress.gapEnd : progress.given;
+    long next = before.offset();
+    int epoch = before.epoch();
+    boolean isOneRange =
+        last.offset() - first.offset() == to - from - 1
+            && last.leaderEpoch() == first.leaderEpoch();
+    int step = isOneRange ? to - from : 1;
+    for (int i = from; i < to; i += step) {
+      ConsumerRecord record = records.get(i);
+      long base = record.offset();
+      int epochBefore = base == next ? epoch : Cluster.NO_EPOCH;
+      next = base + step;
+      epoch = record.leaderEpoch();
+      progress.open.add(base, next, epochBefore, epoch, since);
+    }
+    progress.given = Place.after(last);
     progress.firstGiven = Math.min(progress.firstGiven, first.offset());
-    progress.acks.delivered(first.offset());
+    offsets.activate(progress);
   }
 
-  /** Returns the record's partition, or null if the record doesn't count as handed out. */
-  GroupOffsets.@Nullable Progress mark(ConsumerRecord record) {
-    GroupOffsets.Progress progress = offsets.owned().get(record.partition());
-    if (progress == null || record.offset() >= progress.given.offset()) {
-      return null;
-    }
-    if (record.offset() >= progress.processed.offset()) {
-      progress.processed = Place.after(record);
-    }
-    return progress;
-  }
-
-  /** Marks a gap in the log as processed, unless a record before it is still unprocessed. */
-  void markSkipped(GroupOffsets.Progress progress, Place next) {
-    long processed = progress.processed.offset();
-    boolean finished = !progress.acks.blocked() && progress.given.offset() <= processed;
-    if (finished && next.offset() > processed) {
+  /** Marks a gap in the log as processed, unless a record before it is still unfinished. */
+  void markSkipped(Progress progress, Place next) {
+    boolean finished = !progress.acks.blocked() && progress.open.isEmpty();
+    if (finished && next.offset() > progress.processed().offset()) {
       progress.given = next;
-      progress.processed = next;
+      progress.setProcessed(next);
       offsets.activate(progress);
     }
   }
 
   /** Stops reading a partition that the broker has given to another member. */
-  void lose(GroupOffsets.Progress progress) {
+  void lose(Progress progress) {
     synchronized (fetcher) {
       if (offsets.isOwned(progress)) {
         progress.lost = true;
@@ -60,62 +66,77 @@ final class ReadPositions {
     }
   }
 
+  /** Moves a partition's position, and forgets all of its open records without finishing them. */
   void seek(Partition partition, Position position) {
     synchronized (fetcher) {
-      GroupOffsets.Progress progress = offsets.owned().get(partition);
+      Progress progress = offsets.owned().get(partition);
       if (progress != null) {
+        progress.setProcessed(progress.processed());
+        progress.acks.mustNotPass(progress.open.ceiling(0));
         progress.acks = new PartitionAcks();
+        progress.open.clear();
         move(progress, position);
       }
     }
   }
 
-  /** Delivers a record again, unless a transaction has acknowledged it. */
+  /** Delivers a partition again from its first open record in [base, next), if there is one. */
+  void giveBack(Progress progress, long base, long next) {
+    long first = progress.open.ceiling(base);
+    if (progress.isBusy() && first < next && offsets.isOwned(progress)) {
+      move(progress, Position.offset(first));
+    }
+  }
+
+  /** Puts back the last records that one partition returned, or else fetches them again. */
+  void putBack(List<ConsumerRecord> records) {
+    synchronized (fetcher) {
+      ConsumerRecord first = records.getFirst();
+      Progress progress = offsets.owned().get(first.partition());
+      if (progress != null && !progress.acks.rewind && fetcher.putBack(records)) {
+        moved(progress, Place.at(first.offset()));
+      } else {
+        redeliver(first);
+      }
+    }
+  }
+
+  /** Delivers a partition again from a record. Earlier open records stay open. */
   void redeliver(ConsumerRecord record) {
     synchronized (fetcher) {
-      GroupOffsets.Progress progress = offsets.owned().get(record.partition());
-      if (progress != null && !progress.acks.covers(record.offset())) {
+      Progress progress = offsets.owned().get(record.partition());
+      // A pending rewind delivers the record again, unless its transaction has committed.
+      if (progress != null && !progress.acks.rewind && record.offset() < progress.given.offset()) {
         move(progress, Position.offset(record.offset()));
       }
     }
   }
 
-  /** Puts back the last records that one partition returned, or else seeks to the first one. */
-  void putBack(List<ConsumerRecord> records) {
-    synchronized (fetcher) {
-      ConsumerRecord first = records.get(0);
-      Position position = Position.offset(first.offset());
-      GroupOffsets.Progress progress = offsets.owned().get(first.partition());
-      if (progress != null && !progress.acks.blocked() && fetcher.putBack(records)) {
-        unmark(progress, position);
-      } else {
-        seek(first.partition(), position);
-      }
-    }
-  }
-
-  void move(GroupOffsets.Progress progress, Position position) {
-    unmark(progress, position);
+  private void move(Progress progress, Position position) {
+    moved(progress, position instanceof Position.Offset at ? Place.at(at.offset()) : Place.UNKNOWN);
     Partition partition = progress.ownership.partition();
     if (fetcher.partitions().contains(partition)) {
       fetcher.seek(partition, position);
     }
   }
 
-  /** Records from the new position on come again, so they must not count as processed. */
-  private void unmark(GroupOffsets.Progress progress, Position position) {
+  private void moved(Progress progress, Place to) {
     progress.moved = true;
     progress.gapEnd = Place.UNKNOWN;
-    Partition partition = progress.ownership.partition();
-    if (last != null && last.partition().equals(partition)) {
-      last = null;
+    discardFrom(progress, to);
+    fetcher.notifyAll();
+  }
+
+  /** Records from this position on come again, so they are neither open nor processed. */
+  private static void discardFrom(Progress progress, Place to) {
+    if (to.offset() < progress.processed().offset()) {
+      progress.setProcessed(to);
     }
-    Place to = position instanceof Position.Offset at ? Place.at(at.offset()) : Place.UNKNOWN;
     if (to.offset() < progress.given.offset()) {
       progress.given = to;
     }
-    if (to.offset() < progress.processed.offset()) {
-      progress.processed = to;
-    }
+    progress.open.remove(to.offset(), Long.MAX_VALUE);
+    progress.acks.held.remove(to.offset(), Long.MAX_VALUE);
+    progress.acks.mustNotPass(to.offset());
   }
 }

@@ -16,9 +16,9 @@ public interface RebalanceListener {
   default void onAssigned(GroupConsumer consumer, Set<Partition> partitions) {}
 
   /**
-   * Called before partitions move to another consumer. Messages marked as processed by the time it
-   * returns are committed first. It is also called when the consumer closes, and a later commit
-   * of other messages then fails.
+   * Called before partitions move to another consumer. Messages that are acked by the time it
+   * returns are committed first. It is also called when the consumer closes, and a later commit of
+   * other messages then fails.
    */
   default void onRevoked(GroupConsumer consumer, Set<Partition> partitions) {}
 

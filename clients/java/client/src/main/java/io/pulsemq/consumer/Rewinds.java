@@ -1,7 +1,6 @@
 package io.pulsemq.consumer;
 
 import io.pulsemq.MqException;
-import io.pulsemq.Position;
 import io.pulsemq.protocol.Code;
 
 /**
@@ -24,24 +23,27 @@ final class Rewinds {
     this.calls = calls;
   }
 
-  /** Makes the next poll look for partitions to rewind. The caller holds the monitor. */
+  /** Makes the next read redeliver a partition's open records. The caller holds the monitor. */
+  void request(GroupOffsets.Progress progress) {
+    progress.acks.rewind = true;
+    rewinding = true;
+  }
+
+  /** Makes the next read look for partitions to rewind. The caller holds the monitor. */
   void check() {
     rewinding = true;
   }
 
   /**
-   * Makes the next poll rewind every partition that has unprocessed records. An aborted
-   * transaction's function may have failed before it acknowledged them. A partition with an open
-   * transaction is left to that transaction.
+   * Makes the next read rewind every partition that has open records. An aborted transaction's
+   * function may have failed before it acknowledged them. A partition with an open transaction is
+   * left to that transaction.
    */
   void rewindUnprocessed() {
     synchronized (fetcher) {
       for (GroupOffsets.Progress progress : offsets.owned().values()) {
-        boolean sought = progress.acks.began < 0;
-        boolean unprocessed = progress.processed.offset() < progress.given.offset();
-        if (unprocessed && !sought && !progress.acks.blocked()) {
-          progress.needRewind(-1); // No record has failed, so any of them can be acknowledged.
-          rewinding = true;
+        if (progress.isBusy() && progress.acks.open == null) {
+          request(progress);
         }
       }
       fetcher.notifyAll();
@@ -72,29 +74,9 @@ final class Rewinds {
     return known;
   }
 
-  /** Keeps a pending rewind from repeating a record that the application has marked. */
-  void skip(GroupOffsets.Progress progress, ConsumerRecord record) {
-    PartitionAcks acks = progress.acks;
-    if (!acks.rewind || acks.open != null || acks.unknown) {
-      return;
-    }
-    if (acks.failed < 0) {
-      // The abort happened in another partition. The rewind need not repeat this record.
-      acks.acked = Math.max(acks.acked, record.offset() + 1);
-      acks.first = acks.acked;
-    } else if (record.offset() >= acks.first) {
-      // The application skips a record whose transaction was aborted.
-      acks.acked = record.offset() + 1;
-      rewind(progress);
-    }
-  }
-
   private void rewind(GroupOffsets.Progress progress) {
-    long offset = progress.resume();
-    progress.acks.rewind = false;
-    progress.acks.first = Long.MAX_VALUE;
-    progress.processed = Place.at(offset);
-    positions.move(progress, Position.offset(offset));
+    progress.acks = new PartitionAcks();
+    positions.giveBack(progress, 0, Long.MAX_VALUE);
   }
 
   private void learnOutcome(GroupOffsets.Progress progress) {

@@ -3,7 +3,6 @@ package io.pulsemq.consumer;
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
-import io.pulsemq.Position;
 import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
@@ -70,6 +69,10 @@ final class StreamMember implements Membership.Listener {
 
   void wake() {
     wakeups.release();
+  }
+
+  boolean isCurrentThread() {
+    return Thread.currentThread() == thread;
   }
 
   private String group() {
@@ -167,7 +170,7 @@ final class StreamMember implements Membership.Listener {
       while (closeBy() == null) {
         followApplication();
         handover.dropLost();
-        handout.detachOverdueCalls(settings.pollInterval());
+        handout.detachOverdueCalls();
         Duration pause = applyAssignment();
         commits.commitIfDue();
         Deadline next =
@@ -288,12 +291,9 @@ final class StreamMember implements Membership.Listener {
       taken.forEach(
           (ownership, cursor) -> {
             var progress = new GroupOffsets.Progress(ownership);
-            progress.fromStart = cursor.start != null;
-            // A member stores any other start by itself, so that offset proves nothing.
-            offsets.groupCommits |= !progress.fromStart && settings.start() == Position.EARLIEST;
-            if (progress.fromStart) {
+            if (cursor.start != null) {
               // The start is committed: else the next owner would begin at a later "latest".
-              progress.processed = cursor.given;
+              progress.setProcessed(cursor.given);
             }
             offsets.owned().put(cursor.partition, progress);
             offsets.activate(progress);
@@ -313,7 +313,7 @@ final class StreamMember implements Membership.Listener {
     synchronized (fetcher) {
       handout.end(new MqException(Kind.CLOSED, "the consumer is closed"));
       handout.calls.closingFromCurrentThread();
-      if (waitForApplication && Thread.currentThread() != thread) {
+      if (waitForApplication && !isCurrentThread()) {
         deadline.awaitQuietly(fetcher, () -> !handout.isWithAnotherThread());
         if (handout.isWithAnotherThread()) {
           LOG.log(
@@ -329,7 +329,7 @@ final class StreamMember implements Membership.Listener {
         closeBy = deadline;
       }
       wake();
-      if (Thread.currentThread() != thread) {
+      if (!isCurrentThread()) {
         Deadline.after(deadline.remaining().plus(Membership.GRACE.multipliedBy(3)))
             .awaitUninterruptibly(fetcher, () -> ended);
       }

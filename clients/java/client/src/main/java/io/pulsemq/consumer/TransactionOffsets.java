@@ -2,11 +2,11 @@ package io.pulsemq.consumer;
 
 import io.pulsemq.MqException;
 import io.pulsemq.internal.Call;
-import io.pulsemq.internal.ClientLogger;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Membership.Ownership;
 import io.pulsemq.internal.Require;
 import io.pulsemq.internal.TransactionWrite;
+import io.pulsemq.internal.Unfinished;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.CommitOffsetItem;
@@ -14,8 +14,6 @@ import io.pulsemq.protocol.CommitOffsetRequest;
 import io.pulsemq.protocol.CommitOffsetResponse;
 import io.pulsemq.protocol.Failure;
 import io.pulsemq.protocol.TransactionRef;
-import java.lang.System.Logger;
-import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -26,8 +24,6 @@ import java.util.Set;
  * io.pulsemq.Transaction#ack(GroupConsumer, ConsumerRecord)}.
  */
 public final class TransactionOffsets {
-  private static final Logger LOG = ClientLogger.of(TransactionOffsets.class);
-
   private final Cluster cluster;
   private final List<Claim> claims = new ArrayList<>();
 
@@ -49,16 +45,6 @@ public final class TransactionOffsets {
 
   /** Makes the transaction commit the offset after a record, and blocks the consumer's commits. */
   public void add(GroupConsumer consumer, ConsumerRecord record) {
-    if (claim(consumer, record)) {
-      LOG.log(
-          Level.WARNING,
-          "a transaction acked a message that already counts as processed, so its offset is also"
-              + " committed automatically; set autoMark(false) to collect several polls");
-    }
-  }
-
-  /** Returns true for the first record of a partition that already counts as processed. */
-  private boolean claim(GroupConsumer consumer, ConsumerRecord record) {
     synchronized (consumer.fetcher) {
       // This comes first, because the abort must not rewind the newer call.
       if (consumer.handout.calls.isDetachedHere(record.partition())) {
@@ -70,50 +56,72 @@ public final class TransactionOffsets {
       Require.sameClient(cluster, consumer.cluster);
       consumer.handout.activity.touch();
       GroupOffsets.Progress progress = consumer.offsets.owned().get(record.partition());
-      if (progress == null || progress.lost || consumer.offsets.released) {
+      if (progress != null) {
+        // The records of earlier calls stay open until then, and would abort the transaction.
+        consumer.handout.awaitSends(progress);
+      }
+      if (progress == null || !consumer.offsets.isOwned(progress) || consumer.offsets.released) {
         throw new MqException(
             Code.STALE_EPOCH,
             "cannot acknowledge " + record + ": the consumer does not own the partition");
       }
-      check(progress, record);
+      check(consumer, progress, record);
       PartitionAcks acks = progress.acks;
       if (acks.open == null) {
         acks.open = this;
         consumer.offsets.activate(progress);
         acks.staged = Place.UNKNOWN;
+        acks.skipped = -1;
         claims.add(new Claim(consumer, progress, acks));
       }
-      acks.first = Math.min(acks.first, record.offset());
+      progress.open.transfer(record.offset(), record.offset() + 1, acks.held);
       if (record.offset() >= acks.staged.offset()) {
         acks.staged = Place.after(record);
       }
-      boolean warn = !acks.warned && record.offset() < progress.processed.offset();
-      acks.warned |= warn;
-      return warn;
     }
   }
 
-  private void check(GroupOffsets.Progress progress, ConsumerRecord record) {
+  private void check(
+      GroupConsumer consumer, GroupOffsets.Progress progress, ConsumerRecord record) {
     PartitionAcks acks = progress.acks;
     long offset = record.offset();
     String problem;
-    if (offset < Math.max(acks.began, acks.acked)) {
-      problem = "the consumer has already committed or skipped it";
-    } else if (acks.began < 0 || offset >= progress.given.offset()) {
-      problem = "the consumer has moved since it returned the message; poll again";
-    } else if (acks.open != null && acks.open != this) {
-      acks.first = Math.min(acks.first, offset);
-      progress.needRewind(offset); // It takes effect when the other transaction ends.
+    if (acks.open != null && acks.open != this) {
+      consumer.handout.rewinds.request(progress); // It takes effect when the other one ends.
       problem = "another transaction is open on this partition; process its messages in order";
+    } else if (acks.held.contains(offset)) {
+      return;
+    } else if (offset >= progress.given.offset()) {
+      problem = "the consumer has moved since it returned the message; poll again";
+    } else if (!progress.open.contains(offset)) {
+      problem = "it was already acked or skipped, so an abort could not redeliver it";
     } else if (acks.unknown) {
       problem = "the outcome of an earlier transaction is unknown; poll again";
-    } else if (progress.awaitsRetry() && offset > acks.failed && !acks.covers(acks.failed)) {
+    } else if (acks.rewind && progress.open.hasBelow(offset)) {
       problem = "the transaction for an earlier message was aborted; poll again";
     } else {
       return;
     }
     throw new MqException(
         Code.INVALID_TRANSACTION_STATE, "cannot acknowledge " + record + ": " + problem);
+  }
+
+  /** Throws if an offset would pass a record that is not finished. */
+  public void beginCommit() {
+    for (Claim claim : claims) {
+      synchronized (claim.consumer.fetcher) {
+        if (claim.progress.acks == claim.acks) {
+          claim.acks.mustNotPass(claim.progress.open.ceiling(0));
+        }
+        if (claim.acks.skipped >= 0) {
+          throw Unfinished.of(
+              claim.progress.ownership.partition(),
+              claim.acks.skipped,
+              "before a transaction that acks a later message",
+              "Add tx.ack(consumer, record) for each message");
+        }
+      }
+    }
   }
 
   /** Returns the requests that stage the offsets. */
@@ -162,7 +170,8 @@ public final class TransactionOffsets {
           progress.transactionCommitted();
         } else {
           acks.unknown = unknown;
-          progress.needRewind(acks.staged.offset() - 1);
+          acks.held.transfer(0, Long.MAX_VALUE, progress.open);
+          acks.rewind = true;
         }
         claim.consumer.handout.rewinds.check();
       }

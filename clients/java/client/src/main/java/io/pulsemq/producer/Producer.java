@@ -34,6 +34,9 @@ import org.jspecify.annotations.Nullable;
  * has not received. To receive one, call {@code join}, {@code get}, {@code handle}, {@code
  * whenComplete} or {@code exceptionally} on the send's future or on a stage created from it.
  * Passing the future to another stage, as {@code allOf} does, is not enough.
+ *
+ * <p>A send on the thread of a consumer's or worker's handler belongs to that call. The call's
+ * message is acked once the send is stored, and an error that nobody receives fails the call.
  */
 public class Producer implements AutoCloseable {
   private static final Duration EXPIRY_INTERVAL = Duration.ofMillis(100);
@@ -221,7 +224,8 @@ public class Producer implements AutoCloseable {
 
   private CompletableFuture<SendResult> submit(ProducerRecord record, boolean wait) {
     context.cluster().declarations().beforeUse(record.topic());
-    var result = buffer.newFuture();
+    HandlerSends call = HandlerSends.current();
+    var result = buffer.newFuture(call);
     ProducerRecord intercepted = context.cluster().settings().interceptor().onSend(record, result);
     result.forgetReceivers();
     try {
@@ -235,6 +239,9 @@ public class Producer implements AutoCloseable {
         SendBuffer.log(failure, 1);
       }
       buffer.reject(result, failure);
+    }
+    if (call != null) {
+      call.started();
     }
     return result;
   }

@@ -89,8 +89,10 @@ final class SendBuffer {
     pool = new BlockPool(settings.bufferBytes());
   }
 
-  SendFuture<SendResult> newFuture() {
-    return new SendFuture<>(results, null);
+  SendFuture<SendResult> newFuture(@Nullable HandlerSends call) {
+    return call == null
+        ? new SendFuture<>(results, null)
+        : new SendFuture.InHandler<>(results, call);
   }
 
   /** Takes a record; true if the producer's thread has to be told. */
@@ -307,6 +309,7 @@ final class SendBuffer {
       result.fail(failure, tally);
     }
     result.completeExceptionally(failure);
+    result.ended();
   }
 
   /** Throws if sends have failed since the last call, and nobody has received their errors. */
@@ -364,7 +367,10 @@ final class SendBuffer {
             count -= futures.size();
             wakeSender();
           }
-          futures.forEach(results::complete);
+          for (SendFuture<SendResult> future : futures) {
+            results.complete(future);
+            future.ended();
+          }
           synchronized (this) {
             for (Generation generation : open) {
               if (--generation.open == 0) {

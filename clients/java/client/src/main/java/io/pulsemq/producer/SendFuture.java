@@ -26,13 +26,28 @@ import org.jspecify.annotations.Nullable;
  * <p>Each method that gives the application a failure marks the send's result as received, so that
  * a flush does not report it again.
  */
-final class SendFuture<T> extends OrderedFuture<T> {
+sealed class SendFuture<T> extends OrderedFuture<T> {
   private static final Logger LOG = ClientLogger.of(Producer.class);
   private static final Exception TIMER_CANCELED = new CompletionException(null);
 
   // A failing send and its receiver each set their field and then read the other, so one sees both.
   private volatile boolean received;
   private volatile boolean counted;
+
+  /** The future of a handler's send. Other sends don't pay for its field. */
+  static final class InHandler<T> extends SendFuture<T> {
+    private final HandlerSends call;
+
+    InHandler(CallbackThread callbacks, HandlerSends call) {
+      super(callbacks, null);
+      this.call = call;
+    }
+
+    @Override
+    void ended() {
+      call.sendEnded(this);
+    }
+  }
 
   SendFuture(CallbackThread callbacks, @Nullable OrderedFuture<?> source) {
     super(callbacks, source);
@@ -67,6 +82,13 @@ final class SendFuture<T> extends OrderedFuture<T> {
     }
   }
 
+  /** Runs once, after the send's callbacks. The application can't trigger it with a timeout. */
+  void ended() {}
+
+  @Nullable SendException unreceivedFailure() {
+    return !received && failure() instanceof SendException failure ? failure : null;
+  }
+
   /** Ignores the callbacks so far, because an interceptor's are not the application's. */
   void forgetReceivers() {
     if (received) {
@@ -75,7 +97,7 @@ final class SendFuture<T> extends OrderedFuture<T> {
   }
 
   /** Marks the send's result as received, and returns whether it already was. */
-  private boolean receive() {
+  boolean receive() {
     SendFuture<?> send = (SendFuture<?>) source;
     boolean before = send.received;
     send.received = true;

@@ -11,4 +11,9 @@ public final class AutomaticAcks {
   public static void ack(QueueMessage job) {
     job.inbox.settle(job, Settlement.ACK, Duration.ZERO, "", true);
   }
+
+  /** Notes that a job's listener has returned, so that the next job doesn't wait for its sends. */
+  public static void awaitSends(QueueMessage job) {
+    job.inbox.awaitSends(job);
+  }
 }

@@ -9,6 +9,7 @@ import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollErrors;
+import io.pulsemq.internal.Unfinished;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Settlement;
 import java.lang.System.Logger;
@@ -32,6 +33,9 @@ final class Inbox {
   private static final Logger LOG = ClientLogger.of(QueueConsumer.class);
   private static final int POLLED_MAX = 4096;
 
+  /** How many jobs can wait for their handlers' sends without using up the automatic prefetch. */
+  private static final int SENDING_MAX = 1024;
+
   final Pace pace;
   private final QueueConsumer.Settings settings;
   private final Runnable demandChanged;
@@ -52,6 +56,9 @@ final class Inbox {
   /** What the polls that wait would take. */
   private long polled;
 
+  /** The number of unsettled jobs that wait for their handlers' sends. */
+  private int sending;
+
   Inbox(QueueConsumer.Settings settings, Runnable demandChanged) {
     this.settings = settings;
     pace = new Pace(settings.concurrency());
@@ -67,6 +74,7 @@ final class Inbox {
     if (settings.prefetch() > 0) {
       return settings.prefetch() - held;
     }
+    held -= Math.min(sending, SENDING_MAX);
     return Math.max(
         settings.concurrency() + pace.prefetch() - held - overdue.size(),
         Math.min(POLLED_MAX, polled) - waiting.size());
@@ -179,29 +187,36 @@ final class Inbox {
       settled(message, message.settler.add(offset, attempt, outcome, delay, reason, deferrable));
     }
     // Applications settle in a finally block, in case they have not chosen an outcome.
-    return message.ackedByLoop && outcome != Settlement.ACK
-        ? failedFuture(conflict(message))
+    return message.ackedByHandler && outcome != Settlement.ACK
+        ? failedFuture(new MqException(Code.LEASE_LOST, message + " was acked by its handler"))
         : message.outcome;
-  }
-
-  /** Also logs the loss of a failed job, because applications rarely check a nack's future. */
-  private static MqException conflict(QueueMessage message) {
-    String text =
-        message
-            + " was acked when its loop advanced or its handler returned, and will not be retried:"
-            + " to run jobs in parallel, use handle with a concurrency, or poll";
-    LOG.log(Level.ERROR, text);
-    return new MqException(Code.LEASE_LOST, text);
   }
 
   private void settled(QueueMessage message, CompletableFuture<Void> outcome) {
     message.outcome = outcome;
     expiring.remove(message);
-    if (working.remove(message)) {
-      byte[] value = message.record().value();
-      pace.finished(value == null ? 0 : value.length, message.arrivedAt, System.nanoTime());
+    boolean wasWorking = working.remove(message);
+    if (message.awaitsSends) {
+      sending--;
+    } else if (wasWorking) {
+      measure(message);
     }
     demandChanged.run();
+  }
+
+  private void measure(QueueMessage message) {
+    byte[] value = message.record().value();
+    pace.finished(value == null ? 0 : value.length, message.arrivedAt, System.nanoTime());
+  }
+
+  /** Frees the slot of a job whose handler has returned. Its lease is still renewed. */
+  synchronized void awaitSends(QueueMessage message) {
+    if (message.outcome == null && !message.awaitsSends) {
+      message.awaitsSends = true;
+      sending++;
+      measure(message);
+      demandChanged.run();
+    }
   }
 
   /**
@@ -213,10 +228,28 @@ final class Inbox {
     if (message.transaction != null) {
       message.passed = true;
     } else if (message.outcome == null) {
-      message.ackedByLoop = reason == null;
+      message.ackedByHandler = reason == null;
       int outcome = reason == null ? Settlement.ACK : Settlement.NACK;
       String text = Objects.requireNonNullElse(reason, "");
-      settle(message, outcome, Duration.ZERO, text, message.ackedByLoop);
+      settle(message, outcome, Duration.ZERO, text, message.ackedByHandler);
+    }
+  }
+
+  /** Nacks a job that a loop moves past without an outcome, and throws if that is a mistake. */
+  synchronized void requireSettled(QueueMessage message) {
+    if (message.outcome != null || message.transaction != null || message.abortReason != null) {
+      finish(message, null);
+      return;
+    }
+    MqException error =
+        Unfinished.of(
+            message.record().partition(),
+            message.record().offset(),
+            "before the next read",
+            "Add job.ack() after your work, or use worker.handle()");
+    finish(message, error.getMessage());
+    if (!message.lossLogged && !errors.hasEnded()) {
+      throw error;
     }
   }
 
@@ -311,9 +344,9 @@ final class Inbox {
   /** Reports the jobs that other threads still have after a close, and interrupts handlers. */
   void interruptLateJobs() {
     for (QueueMessage message : running().toList()) {
-      if (message.holder != Thread.currentThread()) {
+      if (isElsewhere(message)) {
         warnOfLoss(message, "the worker's close timed out");
-        if (message.inHandler) {
+        if (message.inHandler && !message.awaitsSends) {
           message.holder.interrupt();
         }
       }
@@ -365,7 +398,8 @@ final class Inbox {
   }
 
   private void declineSurplus(long now) {
-    while (!waiting.isEmpty() && waiting.size() + working.size() > settings.concurrency()) {
+    int kept = settings.concurrency() + sending;
+    while (!waiting.isEmpty() && waiting.size() + working.size() > kept) {
       QueueMessage message = waiting.removeLast();
       long node = message.settler.node;
       pace.declined(node, now);
@@ -469,7 +503,11 @@ final class Inbox {
   }
 
   boolean isWithAnotherThread() {
-    return running().anyMatch(message -> message.holder != Thread.currentThread());
+    return running().anyMatch(Inbox::isElsewhere);
+  }
+
+  private static boolean isElsewhere(QueueMessage message) {
+    return message.awaitsSends || message.holder != Thread.currentThread();
   }
 
   private Stream<QueueMessage> running() {

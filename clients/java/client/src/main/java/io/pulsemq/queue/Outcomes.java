@@ -19,6 +19,10 @@ final class Outcomes {
     return new OrderedFuture<>(callbacks, null);
   }
 
+  OrderedFuture<Void> newDeferredAck(Settler settler) {
+    return new DeferredAck(callbacks, settler);
+  }
+
   void complete(List<OrderedFuture<Void>> resolved) {
     backlog.addAndGet(resolved.size());
     callbacks.execute(

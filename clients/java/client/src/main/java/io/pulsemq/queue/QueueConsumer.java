@@ -1,6 +1,7 @@
 package io.pulsemq.queue;
 
 import io.pulsemq.Handler;
+import io.pulsemq.Interceptor;
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.Position;
@@ -15,7 +16,7 @@ import io.pulsemq.internal.MemberEndedException;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollingIterator;
 import io.pulsemq.internal.Require;
-import io.pulsemq.internal.SequentialSpliterator;
+import io.pulsemq.producer.HandlerSends;
 import io.pulsemq.protocol.GroupKind;
 import io.pulsemq.serialization.DeserializationException;
 import java.lang.System.Logger;
@@ -27,7 +28,6 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Spliterator;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
@@ -92,10 +92,10 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   }
 
   /**
-   * Returns an iterator that waits for each job. Advancing it acks the previous job, unless you
-   * already acked, nacked, rejected or released it. If this thread's previous loop exited early,
-   * that loop's last job is nacked. If the thread was interrupted, the job is released instead of
-   * acked, because its work may have been cut short.
+   * Returns an iterator that waits for each job. Ack, nack, reject, release or snooze the job
+   * before you advance. Otherwise the iterator nacks it, and throws {@code UNFINISHED}. If this
+   * thread's previous loop exited early, that loop's last job is nacked. If the thread was
+   * interrupted, an unsettled job is released.
    */
   @Override
   public Iterator<QueueMessage> iterator() {
@@ -112,17 +112,13 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
           if (Thread.currentThread().isInterrupted()) {
             atHand.forEach(member.inbox::releaseUnfinished);
           }
-          atHand.forEach(message -> member.inbox.finish(message, null));
-          atHand.clear();
+          if (!atHand.isEmpty()) {
+            member.inbox.requireSettled(atHand.removeLast());
+          }
           atHand.addAll(poll(max, timeout));
+          atHand.forEach(message -> message.inLoop = true);
           return atHand;
         });
-  }
-
-  /** Works like {@link #iterator}. A parallel stream throws {@link IllegalStateException}. */
-  @Override
-  public Spliterator<QueueMessage> spliterator() {
-    return new SequentialSpliterator<>(iterator(), "use handle with a concurrency, or poll");
   }
 
   /**
@@ -132,8 +128,11 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
    * interrupted when its lease runs out. An {@link Error} other than a stack overflow or a failed
    * assertion also closes the consumer, and this method throws.
    *
-   * @throws MqException if the group rejected the worker or a partition stopped; the consumer is
-   *     then closed, so create a new one if the error is temporary
+   * <p>The ack waits until the messages that the handler sent are stored, but the next job doesn't.
+   * If a send fails and the application hasn't received its error, the job is nacked.
+   *
+   * @throws MqException if the group or a partition has rejected the worker permanently; the
+   *     consumer is then closed. Temporary errors are only logged.
    */
   public void handle(Handler<QueueMessage> handler) {
     Executor thread = task -> Loop.threads("handler-" + group()).newThread(task).start();
@@ -161,24 +160,25 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   private void work(Handler<QueueMessage> handler) {
     while (true) {
       try {
-        forEach(message -> process(message, handler));
+        new PollingIterator<>(this::poll).forEachRemaining(message -> process(message, handler));
         return;
-      } catch (PartitionException e) {
-        if (e.stopped()) {
+      } catch (MqException e) {
+        if (e instanceof PartitionException notice && !notice.stopped()) {
+          LOG.log(Level.WARNING, e.getMessage());
+        } else if (!e.temporary()) { // The worker has logged a temporary error, and keeps trying.
           throw e;
         }
-        LOG.log(Level.WARNING, e.getMessage());
       }
     }
   }
 
   private void process(QueueMessage message, Handler<QueueMessage> handler) {
     message.inHandler = true;
+    var sends = new HandlerSends();
+    Interceptor interceptor = cluster.settings().interceptor();
     try {
-      cluster
-          .settings()
-          .interceptor()
-          .onProcess(message.record(), group(), () -> call(handler, message));
+      sends.collect(
+          () -> interceptor.onProcess(message.record(), group(), () -> call(handler, message)));
     } catch (Throwable e) {
       Throwable failure = Failures.printable(e);
       if (e instanceof Error fatal
@@ -191,10 +191,23 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
         message.snoozeUnlessDeadLettered();
       }
       member.inbox.finish(message, Failures.reason(failure));
+      return;
     } finally {
       // Handlers restore the flag after catching InterruptedException. It would stop the worker.
       Thread.interrupted();
     }
+    if (sends.ended().isDone()) {
+      finish(message, sends);
+    } else {
+      member.inbox.awaitSends(message);
+      sends.ended().thenRun(() -> finish(message, sends));
+    }
+  }
+
+  /** If the handler has settled its job, a failed send is left to its producer's flush or close. */
+  private void finish(QueueMessage message, HandlerSends sends) {
+    Throwable failure = sends.hasFailed() && !message.isSettled() ? sends.takeFailure() : null;
+    member.inbox.finish(message, failure == null ? null : failure.toString());
   }
 
   private static void call(Handler<QueueMessage> handler, QueueMessage message) throws Exception {

@@ -18,8 +18,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * A job leased to this worker. The client extends the lease until you call {@code ack}, {@code
  * nack}, {@code reject}, {@code snooze} or {@code release}. Only the first of these calls counts.
- * Later calls return the same future. After a loop or handler has acked the job automatically, any
- * other outcome fails with {@code LEASE_LOST}.
+ * Later calls return the same future. After a handler's success has acked the job, any other
+ * outcome fails with {@code LEASE_LOST}.
  *
  * <p>The future completes when the outcome is on the broker's disk. It fails with {@code
  * LEASE_LOST} if the job has gone to another worker. If that error is a {@link
@@ -40,6 +40,9 @@ public class QueueMessage {
   // Whether the job was passed to a handler. An iterator never learns that its loop has thrown.
   volatile boolean inHandler;
 
+  // Whether an iterator has returned the job. Its ack is then deferrable.
+  volatile boolean inLoop;
+
   // A call and the handle timeout each set their field and then read the other, so one sees both.
   volatile @Nullable JobCall call;
   volatile boolean timedOut;
@@ -52,7 +55,10 @@ public class QueueMessage {
   @Nullable Thread holder;
   @Nullable CompletableFuture<Void> outcome;
 
-  boolean ackedByLoop;
+  /** Whether the job's handler has returned, and its sends have not ended. */
+  boolean awaitsSends;
+
+  boolean ackedByHandler;
   boolean lossLogged;
 
   /** The open transaction that acknowledges the job. */
@@ -106,9 +112,9 @@ public class QueueMessage {
     return range.last();
   }
 
-  /** Acknowledges the job as done. */
+  /** Acknowledges the job as done, without waiting. A failure is logged, and fails the future. */
   public CompletableFuture<Void> ack() {
-    return inbox.settle(this, Settlement.ACK, Duration.ZERO, "");
+    return inbox.settle(this, Settlement.ACK, Duration.ZERO, "", inLoop);
   }
 
   /** Retries the job after the queue's backoff, or dead-letters it if no attempts are left. */

@@ -35,8 +35,8 @@ import java.util.stream.Stream;
 /**
  * Sends the outcomes of one partition and member id: one SETTLE at a time, with all that gathered.
  *
- * <p>A request with only automatic acks is deferrable. The broker may hold it, so any other outcome
- * is sent in a second request instead of waiting for it.
+ * <p>A request with only acks that nobody waits for is deferrable. The broker may hold it, so any
+ * other outcome is sent in a second request instead of waiting for it.
  */
 final class Settler {
   private static final Logger LOG = ClientLogger.of(Settler.class);
@@ -143,7 +143,8 @@ final class Settler {
     }
     String text = Failures.cut(reason, Failures.REASON_BYTES_MAX);
     var range = new SettledRange(offset, offset + 1, attempt, outcome, delay.toMillis(), text);
-    var result = context.results().newFuture();
+    var result =
+        deferrable ? context.results().newDeferredAck(this) : context.results().newFuture();
     var deadline = Deadline.after(context.cluster().settings().requestTimeout());
     gathered.add(new Outcome(range, deadline, result, false));
     urgent |= !deferrable || stopped;
@@ -155,6 +156,12 @@ final class Settler {
   void setStopped(boolean stopped) {
     this.stopped = stopped;
     urgent |= stopped && !gathered.isEmpty();
+    scheduleIfDue();
+  }
+
+  /** Sends the queued acks without deferring them, because the application waits for one. */
+  void hurry() {
+    urgent |= !gathered.isEmpty();
     scheduleIfDue();
   }
 

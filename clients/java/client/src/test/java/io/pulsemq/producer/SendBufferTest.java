@@ -42,7 +42,7 @@ class SendBufferTest {
 
   @Test
   void aFlushSeparatesRecords() {
-    buffer.add(PLAIN, buffer.newFuture(), false);
+    buffer.add(PLAIN, buffer.newFuture(null), false);
     buffer.flushed();
     List<PendingRecord> records = addAndDrain(PLAIN);
     assertThat(records.get(1).generation()).isNotSameAs(records.get(0).generation());
@@ -61,7 +61,7 @@ class SendBufferTest {
 
   private List<PendingRecord> addAndDrain(ProducerRecord... records) {
     for (ProducerRecord record : records) {
-      buffer.add(record, buffer.newFuture(), false);
+      buffer.add(record, buffer.newFuture(null), false);
     }
     return buffer.drain();
   }
@@ -71,7 +71,7 @@ class SendBufferTest {
         new Producer.Settings(
             null, Compression.NONE, null, 1 << 18, 100, 1 << 24, 100, Duration.ZERO, partitioner);
     var buffer = new SendBuffer(settings, new SendFailures(), () -> {}, nanos -> {});
-    buffer.add(PLAIN.withValue(new byte[BlockPool.BLOCK_BYTES]), buffer.newFuture(), false);
+    buffer.add(PLAIN.withValue(new byte[BlockPool.BLOCK_BYTES]), buffer.newFuture(null), false);
     buffer.drain();
     return buffer;
   }

@@ -30,8 +30,8 @@ public final class Adapter {
   interface Verbs {
     String perform(Request request);
 
-    /** Acknowledges the job or record from the last {@code next}. */
-    default void ackIn(Transaction tx) {
+    /** Acknowledges the job or record from the last {@code next}, or a held record. */
+    default void ackIn(Transaction tx, Request request) {
       throw new UnsupportedOperationException("ack");
     }
   }
@@ -82,8 +82,8 @@ public final class Adapter {
       }
       case "producer" -> made = new ProducerVerbs(client, request);
       case "consumer" -> made = ConsumerVerbs.consumer(client, request);
-      case "group" -> made = ConsumerVerbs.group(client, request);
-      case "queue" -> made = ConsumerVerbs.queue(client, request);
+      case "group" -> made = new GroupVerbs(client, request, objects);
+      case "queue" -> made = new QueueVerbs(client, request, objects);
       case "transaction" -> made = new TransactionVerbs(client, request, objects);
       case "mark_memory" -> {
         markedBytes = liveBytes();
@@ -121,7 +121,7 @@ public final class Adapter {
       return error instanceof UnsupportedOperationException ? "UNSUPPORTED" : "OTHER";
     }
     return switch (e.kind()) {
-      case CLOSED, BUFFER_FULL -> e.kind().name();
+      case CLOSED, UNFINISHED, BUFFER_FULL -> e.kind().name();
       case TIMEOUT -> e instanceof SendException ? "DELIVERY_TIMEOUT" : "UNREACHABLE";
       case REFUSED -> e.code() == Code.NONE ? "OTHER" : e.code().name();
       case CONNECTION, SECURITY -> "UNREACHABLE";

@@ -16,7 +16,7 @@ import java.util.concurrent.CompletableFuture;
 
 /** Sending. */
 final class ProducerVerbs implements Adapter.Verbs {
-  private final Producer producer;
+  final Producer producer;
   private final boolean refuse;
   private final List<CompletableFuture<String>> results = new ArrayList<>();
 

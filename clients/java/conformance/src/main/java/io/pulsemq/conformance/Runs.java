@@ -4,9 +4,9 @@ import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.internal.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Iterator;
 import java.util.List;
 import java.util.function.BiFunction;
+import java.util.function.Supplier;
 
 /** Summarizes messages as runs of consecutive offsets, without keeping them. */
 final class Runs {
@@ -24,10 +24,10 @@ final class Runs {
     return summary.toString();
   }
 
-  static String take(Iterator<ConsumerRecord> records, Request request) {
+  static String take(Supplier<ConsumerRecord> next, Request request) {
     var summary = new Runs();
     for (int left = request.number("count").orElseThrow(); left > 0; left--) {
-      summary.add(records.next());
+      summary.add(next.get());
     }
     return summary.toString();
   }

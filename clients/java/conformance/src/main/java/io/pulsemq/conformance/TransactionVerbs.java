@@ -49,7 +49,7 @@ final class TransactionVerbs implements Adapter.Verbs {
   public String perform(Request request) {
     return switch (request.verb()) {
       case "submit" -> accepted(() -> submit(request));
-      case "ack" -> accepted(() -> objects.get(request.text("from")).ackIn(tx));
+      case "ack" -> accepted(() -> objects.get(request.text("from")).ackIn(tx, request));
       case "commit", "abort" -> {
         commit.complete(request.verb().equals("commit"));
         yield outcome.join();

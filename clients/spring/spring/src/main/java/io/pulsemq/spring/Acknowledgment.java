@@ -9,8 +9,9 @@ import java.time.Duration;
  */
 public interface Acknowledgment {
   /**
-   * Marks the message as processed. In a consumer group, this also covers all earlier messages in
-   * its partition. Any thread can call this method.
+   * Finishes this message or batch, without waiting for the listener's sends. Any thread can call
+   * this method. A consumer group commits each partition up to its first unacknowledged message,
+   * and its listener fails if a message stays unacknowledged for the poll interval.
    */
   void acknowledge();
 

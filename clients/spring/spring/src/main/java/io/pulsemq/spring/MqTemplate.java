@@ -23,6 +23,9 @@ import org.springframework.util.Assert;
  * <p>Each future completes with the broker's acknowledgment or fails with {@link
  * io.pulsemq.producer.SendException}. Failures are also logged. All futures complete on one thread,
  * so callbacks should not block. Waiting for another send in a callback throws.
+ *
+ * <p>A send on a listener's thread belongs to that call. The listener's message is acknowledged
+ * once the send is stored, and an error that nobody receives goes to the error handler.
  */
 public class MqTemplate {
   private static final Set<String> KAFKA_RECORDS =

@@ -4,6 +4,7 @@ import io.micrometer.observation.Observation;
 import io.pulsemq.MqException;
 import io.pulsemq.Transaction;
 import io.pulsemq.internal.Failures;
+import io.pulsemq.producer.HandlerSends;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.queue.JobCall;
 import io.pulsemq.spring.AckMode;
@@ -33,7 +34,6 @@ final class Dispatcher {
   final LongAdder rejections = new LongAdder();
   private final MqListenerEndpoint endpoint;
   private final ContainerProperties properties;
-  private final FilteredDeliveries filtered = new FilteredDeliveries();
 
   Dispatcher(MqListenerEndpoint endpoint, ContainerProperties properties) {
     this.endpoint = endpoint;
@@ -42,8 +42,15 @@ final class Dispatcher {
 
   /** Deliveries whose turn comes when {@code proceed} no longer holds are given back. */
   void dispatch(List<? extends OpenDelivery> polled, BooleanSupplier proceed) {
+    var sending = new ListenerSends(this::recover);
+    deliverAll(polled, proceed, sending);
+    sending.finishAll();
+  }
+
+  private void deliverAll(
+      List<? extends OpenDelivery> polled, BooleanSupplier proceed, ListenerSends sending) {
     if (endpoint.batch() && polled.size() > 1 && proceed.getAsBoolean()) {
-      Exception failure = deliver(polled);
+      Exception failure = deliver(polled, sending);
       if (failure == null) {
         return;
       }
@@ -52,8 +59,9 @@ final class Dispatcher {
       polled.get(0).observation.scoped(() -> LOG.warn(text + Failures.printable(failure)));
     }
     for (OpenDelivery delivery : polled) {
+      sending.finishEnded();
       if (delivery.isOpen() && proceed.getAsBoolean()) {
-        Exception failure = deliver(List.of(delivery));
+        Exception failure = deliver(List.of(delivery), sending);
         if (failure != null) {
           recover(delivery, failure);
         }
@@ -63,13 +71,18 @@ final class Dispatcher {
     }
   }
 
-  private @Nullable Exception deliver(List<? extends OpenDelivery> deliveries) {
+  private @Nullable Exception deliver(
+      List<? extends OpenDelivery> deliveries, ListenerSends sending) {
     MqRecordFilter filter = properties.recordFilter;
-    return filter == null ? invoke(deliveries) : filtered.deliver(deliveries, filter, this::invoke);
+    return filter == null
+        ? invoke(deliveries, sending)
+        : FilteredDeliveries.deliver(deliveries, filter, accepted -> invoke(accepted, sending));
   }
 
-  private @Nullable Exception invoke(List<? extends OpenDelivery> deliveries) {
+  private @Nullable Exception invoke(
+      List<? extends OpenDelivery> deliveries, ListenerSends sending) {
     var acknowledgment = new Outcomes(deliveries);
+    var sends = new HandlerSends();
     try {
       Observation observation =
           MqObservations.process(
@@ -78,7 +91,8 @@ final class Dispatcher {
               endpoint.id(),
               endpoint.group());
       deliveries.forEach(delivery -> delivery.observation = observation);
-      observation.observeChecked(() -> callListener(deliveries, acknowledgment));
+      observation.observeChecked(
+          () -> sends.collect(() -> callListener(deliveries, acknowledgment)));
     } catch (Exception e) {
       return e;
     } catch (StackOverflowError | AssertionError e) {
@@ -95,10 +109,31 @@ final class Dispatcher {
       return new MqException(
           Code.TRANSACTION_ABORTED, "the listener returned, but its transaction was aborted");
     }
-    if (!properties.ackMode.isManual()) {
+    return finish(acknowledgment, sends, sending);
+  }
+
+  /** Finishes a call whose listener has returned. The result is the failure of its sends. */
+  private @Nullable Exception finish(
+      Outcomes acknowledgment, HandlerSends sends, ListenerSends sending) {
+    List<? extends OpenDelivery> deliveries = acknowledgment.deliveries;
+    AckMode mode = properties.ackMode;
+    boolean automatic = !mode.isManual() || acknowledgment.automatic;
+    boolean stored = sends.ended().isDone() && !sends.hasFailed();
+    if (!stored && deliveries.stream().anyMatch(OpenDelivery::isOpen)) {
+      // The other calls wait here: a batch shares one wait, and these modes wait for the broker.
+      if (deliveries.size() == 1 && mode != AckMode.RECORD && mode != AckMode.MANUAL_IMMEDIATE) {
+        sending.add(deliveries.getFirst(), sends, automatic);
+        return null;
+      }
+      sends.ended().join();
+      if (sends.hasFailed()) {
+        return sends.takeFailure();
+      }
+    }
+    if (automatic) {
       acknowledgment.acknowledge();
     }
-    if (properties.ackMode == AckMode.RECORD) {
+    if (mode == AckMode.RECORD) {
       confirm(() -> deliveries.forEach(OpenDelivery::sync));
     }
     return null;
@@ -112,6 +147,15 @@ final class Dispatcher {
           endpoint.listener().onDeliveries(deliveries, acknowledgment);
           return null;
         });
+  }
+
+  /** Makes the success of a call ack its message, although the container has a manual ack mode. */
+  static void acknowledgeOnSuccess(Acknowledgment acknowledgment) {
+    if (acknowledgment instanceof Outcomes call) {
+      call.automatic = true;
+    } else {
+      acknowledgment.acknowledge();
+    }
   }
 
   /** A commit that fails is no failure of the listener: at worst the records come again. */
@@ -189,6 +233,8 @@ final class Dispatcher {
 
     /** Whether this call of the listener has used a transaction. */
     private boolean transacted;
+
+    private boolean automatic;
 
     Outcomes(List<? extends OpenDelivery> deliveries) {
       this.deliveries = deliveries;

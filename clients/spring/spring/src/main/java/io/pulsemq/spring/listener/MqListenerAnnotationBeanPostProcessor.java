@@ -176,9 +176,6 @@ public class MqListenerAnnotationBeanPostProcessor
       for (Method method : declaration.methods) {
         targets.add(inHandler(method, () -> target(bean, method, false, factory)));
       }
-      if (!listener.queue()) {
-        requireOneAckStyle(targets);
-      }
       List<String> headers = attributes.names(listener.typeHeader());
       callback =
           new TypeRouter(
@@ -217,19 +214,6 @@ public class MqListenerAnnotationBeanPostProcessor
         : AnnotatedElementUtils.findMergedAnnotation(target.getBeanType(), SendTo.class);
   }
 
-  private static void requireOneAckStyle(List<ListenerMethod> handlers) {
-    List<String> automatic =
-        handlers.stream()
-            .filter(handler -> !handler.takesAcknowledgment())
-            .map(handler -> signature(handler.getMethod()))
-            .toList();
-    Assert.isTrue(
-        automatic.isEmpty() || automatic.size() == handlers.size(),
-        "in a consumer group, all handlers or none must take an Acknowledgment, because an"
-            + " automatic ack also commits earlier messages: add one to "
-            + automatic);
-  }
-
   private ListenerMethod target(
       Object bean, Method method, boolean batch, MqListenerContainerFactory factory) {
     TransactionalCheck.run(beans, bean, method);
@@ -262,7 +246,7 @@ public class MqListenerAnnotationBeanPostProcessor
         (deliveries, acknowledgment) -> {
           callback.onDeliveries(deliveries, acknowledgment);
           if (acknowledge) {
-            acknowledgment.acknowledge();
+            Dispatcher.acknowledgeOnSuccess(acknowledgment);
           }
         });
   }

@@ -2,11 +2,11 @@ package io.pulsemq.spring.listener;
 
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
-import io.pulsemq.Position;
 import io.pulsemq.Transaction;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.RebalanceListener;
+import io.pulsemq.consumer.Redelivery;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.spring.AckMode;
@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.util.StringUtils;
 
 /**
- * One member of a stream group. A record is retried by seeking back to it and pausing its partition
+ * One member of a stream group. A record is retried by rewinding to it and pausing its partition
  * for the delay, so the order holds, and other partitions and rebalances go on meanwhile.
  */
 final class StreamWorker implements MqListenerContainer.Worker, RebalanceListener {
@@ -91,7 +91,7 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   @Override
   public void poll(BooleanSupplier proceed) {
     int max = pollSize();
-    List<ConsumerRecord> records = container.tryPoll(() -> consumer.poll(max, applyPauses()));
+    List<ConsumerRecord> records = container.tryPoll(() -> read(max));
     long began = System.nanoTime();
     lastPoll = records;
     rewound = new ConcurrentHashMap<>();
@@ -110,6 +110,16 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
     lastPoll = List.of();
     if (properties.ackMode == AckMode.BATCH && !records.isEmpty()) {
       container.dispatcher.confirm(consumer::commitMarked);
+    }
+  }
+
+  private List<ConsumerRecord> read(int max) {
+    try {
+      return consumer.poll(max, applyPauses());
+    } catch (MqException e) {
+      throw e.kind() == MqException.Kind.UNFINISHED
+          ? new MqException("in a listener, call acknowledge() for every message", e)
+          : e;
     }
   }
 
@@ -260,10 +270,6 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
     @Override
     void acknowledge() {
       consumer.markProcessed(record);
-      if (is(Transaction.State.ABORTED)) {
-        // Skipping an aborted record rewinds the consumer, so the later records come again.
-        rewindTo(record.offset() + 1);
-      }
     }
 
     @Override
@@ -288,7 +294,8 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
       pausedUntil.put(record.partition(), System.nanoTime() + delay.toNanos());
       consumer.pause(record.partition());
       // The listener may have changed the bytes, or an operator may delete the record.
-      rewindTo(record.offset());
+      rewoundInPoll.put(record.partition(), record.offset());
+      Redelivery.from(consumer, record);
     }
 
     @Override
@@ -334,11 +341,6 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
               .filter(each -> each.partition().equals(record.partition()))
               .filter(each -> each.offset() >= record.offset())
               .toList());
-    }
-
-    private void rewindTo(long offset) {
-      rewoundInPoll.put(record.partition(), offset);
-      consumer.seek(record.partition(), Position.offset(offset));
     }
   }
 }
