@@ -21,6 +21,7 @@ import io.pulsemq.queue.QueueMessage;
 import io.pulsemq.test.TestBroker;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -54,11 +55,19 @@ class ClientTest {
     }
   }
 
+  /** Leaves its loop at the last message, without acking that one. */
   private static List<String> read(Iterable<ConsumerRecord> consumer, int count) {
-    return Stream.generate(consumer.iterator()::next)
-        .limit(count)
-        .map(ConsumerRecord::text)
-        .toList();
+    List<String> texts = new ArrayList<>();
+    for (ConsumerRecord record : consumer) {
+      texts.add(record.text());
+      if (texts.size() == count) {
+        break;
+      }
+      if (consumer instanceof GroupConsumer group) {
+        group.ack(record);
+      }
+    }
+    return texts;
   }
 
   @Test
@@ -225,8 +234,8 @@ class ClientTest {
 
     QueueConsumer queue = client.queueConsumer(topic + "-queue", topic);
     String left = queue.iterator().next().text();
-    assertThat(Stream.generate(queue.iterator()::next).limit(6).map(QueueMessage::text))
-        .contains(left);
+    var jobs = Stream.generate(queue.iterator()::next).limit(6).peek(QueueMessage::ack);
+    assertThat(jobs.map(QueueMessage::text)).contains(left);
   }
 
   @Test

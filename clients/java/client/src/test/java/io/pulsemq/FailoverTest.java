@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.SendResult;
@@ -17,6 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -39,7 +41,9 @@ class FailoverTest {
         MqClient.builder(brokers.get(0).address()).requestTimeout(PATIENCE).connect()) {
       client.admin().createTopic(new NewTopic("t", PARTITIONS, 3, Map.of()));
       Producer producer = client.newProducer().batchRecords(5).deliveryTimeout(PATIENCE).build();
-      Iterator<ConsumerRecord> stream = client.groupConsumer("stream", "t").iterator();
+      GroupConsumer group = client.groupConsumer("stream", "t");
+      Iterator<ConsumerRecord> stream =
+          Stream.generate(group.iterator()::next).peek(group::ack).iterator();
       Iterator<QueueMessage> queue = client.queueConsumer("queue", "t").iterator();
       List<CompletableFuture<SendResult>> results = new ArrayList<>();
       Set<String> streamed = new HashSet<>();
@@ -60,7 +64,9 @@ class FailoverTest {
           streamed.add(stream.next().text());
         }
         while (queued.size() < results.size()) {
-          queued.add(queue.next().text());
+          QueueMessage job = queue.next();
+          queued.add(job.text());
+          job.ack();
         }
         broker.restart();
       }

@@ -9,10 +9,9 @@ import io.pulsemq.consumer.RebalanceListener;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
 
@@ -83,12 +82,8 @@ class GroupCommitTest extends GroupFixture {
     consumer.commit();
   }
 
-  /** Returns a consumer with an uncommitted message in each partition, and then a rebalance. */
-  private GroupConsumer rebalancingWithUncommitted(GroupConsumer.Builder builder) {
-    send(0, "first");
-    GroupConsumer consumer = builder.autoMark(false).build();
-    consumer.poll(1, TIMEOUT);
-    consumer.commit();
+  /** Reads a message from each partition in manual mode, and then starts a rebalance. */
+  private List<ConsumerRecord> collectAndRebalance(GroupConsumer consumer) {
     send(0, "a");
     send(1, "b");
     List<ConsumerRecord> records = new ArrayList<>();
@@ -96,58 +91,41 @@ class GroupCommitTest extends GroupFixture {
       records.addAll(consumer.poll(2, TIMEOUT));
     }
     group().build();
-    return consumer;
+    return records;
   }
 
   @Test
-  void aRebalanceWaitsForAManualCommit() throws Exception {
-    GroupConsumer consumer = rebalancingWithUncommitted(group());
-    // A poll that waited could span a pause of the JVM, and count as idle.
-    for (int i = 0; i < 30; i++) {
-      assertThat(consumer.poll(1, Duration.ZERO)).isEmpty();
-      Thread.sleep(50);
-    }
-    consumer.commit();
-    assertThat(List.of(committed(0), committed(1))).containsExactly(2L, 1L);
-    await(() -> consumer.assignment().size() == 1);
-  }
-
-  @Test
-  void anIdlePollEndsTheWaitForAManualCommit() throws Exception {
-    GroupConsumer consumer = rebalancingWithUncommitted(group());
-    start(() -> consumer.poll(1, Duration.ofHours(1)));
-    warnings.await("moved before its messages were committed");
-  }
-
-  @Test
-  void aRebalanceDoesNotWaitForAGroupThatNeverCommits() {
-    send(0, "a");
-    send(1, "b");
+  void aRebalanceWaitsForTheAcksOfEarlierPolls() throws Exception {
     GroupConsumer consumer = group().autoMark(false).rebalanceTimeout(Duration.ofHours(1)).build();
-    consumer.poll(1, TIMEOUT);
-    consumer.poll(1, TIMEOUT);
-    group().build();
-    while (consumer.assignment().size() == 2) {
-      assertThat(consumer.poll(1, Duration.ofMillis(50))).isEmpty();
-    }
+    List<ConsumerRecord> records = collectAndRebalance(consumer);
+    assertThat(consumer.poll(1, Duration.ofSeconds(2))).isEmpty();
+    assertThat(consumer.assignment()).hasSize(2);
+    consumer.ack(records);
+    await(() -> consumer.assignment().size() == 1);
+    assertThat(List.of(committed(0), committed(1))).containsExactly(1L, 1L);
   }
 
   @Test
-  void pollsThatTimeOutAfterASecondEndTheWaitForAManualCommit() {
+  void aRevokeCallbackCanAckWhatWasCollected() throws Exception {
+    var collected = new CompletableFuture<List<ConsumerRecord>>();
+    var listener =
+        new RebalanceListener() {
+          @Override
+          public void onRevoked(GroupConsumer consumer, Set<Partition> partitions) {
+            consumer.ack(collected.join());
+          }
+        };
     GroupConsumer consumer =
-        rebalancingWithUncommitted(group().rebalanceTimeout(Duration.ofHours(1)));
-    for (int i = 0; i < 10 && consumer.assignment().size() == 2; i++) {
-      consumer.poll(1, Duration.ofSeconds(1));
-    }
-    assertThat(consumer.assignment()).hasSize(1);
-  }
-
-  @Test
-  void aRebalanceThatWaitsInVainForAManualCommitWarns() throws Exception {
-    GroupConsumer consumer =
-        rebalancingWithUncommitted(group().rebalanceTimeout(Duration.ofSeconds(4)));
+        group().autoMark(false).rebalanceTimeout(Duration.ofHours(1)).listener(listener).build();
+    collected.complete(collectAndRebalance(consumer));
     consumer.poll(1, Duration.ZERO);
-    warnings.await("was delayed by messages that were not marked or committed");
+    await(() -> consumer.assignment().size() == 1 && committed(0) + committed(1) == 2);
+  }
+
+  @Test
+  void aRebalanceThatWaitsInVainForAnAckWarns() throws Exception {
+    collectAndRebalance(group().autoMark(false).rebalanceTimeout(Duration.ofSeconds(4)).build());
+    warnings.await("moved before its messages were committed");
   }
 
   @Test
@@ -162,38 +140,6 @@ class GroupCommitTest extends GroupFixture {
         consumer.seek(record.partition(), to);
       }
       assertThat(committed(0)).as("after a seek to %s", to).isEqualTo(++finished);
-    }
-  }
-
-  @Test
-  void aStoredStartDoesNotDelayARebalance() throws Exception {
-    for (Position start :
-        List.of(Position.LATEST, new Position.Time(Instant.now()), Position.offset(0))) {
-      String name = UUID.randomUUID().toString();
-      var builder =
-          client
-              .newGroupConsumer(name)
-              .topics(topic)
-              .start(start)
-              .autoMark(false)
-              .rebalanceTimeout(Duration.ofHours(1));
-      try (GroupConsumer first = builder.build()) {
-        await(() -> first.assignment().size() == 2);
-      }
-      assertThat(client.admin().groupOffsets(name)).filteredOn(o -> o.committed() >= 0).hasSize(2);
-      send(0, "a");
-      send(1, "b");
-      try (GroupConsumer consumer = builder.build()) {
-        Set<Partition> read = new HashSet<>();
-        while (read.size() < 2) {
-          consumer.poll(9, TIMEOUT).forEach(record -> read.add(record.partition()));
-        }
-        builder.build();
-        for (int i = 0; i < 200 && consumer.assignment().size() == 2; i++) {
-          consumer.poll(9, Duration.ofMillis(50));
-        }
-        assertThat(consumer.assignment()).as("the partitions with start %s", start).hasSize(1);
-      }
     }
   }
 
@@ -226,9 +172,20 @@ class GroupCommitTest extends GroupFixture {
     consumer.handle(
         record -> {
           consumer.close();
+          consumer.ack(record);
           consumer.commit();
         });
     assertThat(committed(0)).isOne();
+  }
+
+  @Test
+  void aHandlerCannotCommitBeforeItAcks() {
+    send(0, "a");
+    GroupConsumer consumer = group().build();
+    assertThatThrownBy(() -> consumer.handle(record -> consumer.commit()))
+        .hasMessageContaining("offset 0 was not acked before its handler's commit");
+    assertThat(committed(0)).isZero();
+    assertThat(consumer.poll(1, TIMEOUT).get(0).text()).isEqualTo("a");
   }
 
   @Test

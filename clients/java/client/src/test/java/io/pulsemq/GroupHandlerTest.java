@@ -131,14 +131,12 @@ class GroupHandlerTest extends GroupFixture {
   }
 
   @Test
-  void withoutAutoMarkOnlyACommitFinishesReturnedCalls() throws Exception {
+  void inManualModeACommitCoversOnlyReturnedCalls() throws Exception {
     send(0, "a", "b");
     GroupConsumer consumer = group().autoMark(false).build();
     handle(consumer);
     next("a").succeed();
     Call running = next("b");
-    consumer.commitMarked();
-    assertThat(committed(0)).isZero();
     consumer.commit();
     assertThat(committed(0)).isOne();
     running.succeed();

@@ -15,10 +15,12 @@ import org.junit.jupiter.api.Test;
 class InterruptTest extends GroupFixture {
   private final List<String> seen = new ArrayList<>();
 
-  private void work(String text) {
+  private void work(String text, Runnable ack) {
     seen.add(text);
     if (text.equals("b")) {
       Thread.currentThread().interrupt();
+    } else {
+      ack.run();
     }
   }
 
@@ -36,7 +38,8 @@ class InterruptTest extends GroupFixture {
   void groupLoopContinuesWithTheInterruptedMessage() {
     send(0, "a", "b", "c");
     GroupConsumer consumer = group().build();
-    assertInterrupted(() -> consumer.forEach(record -> work(record.text())));
+    assertInterrupted(
+        () -> consumer.forEach(record -> work(record.text(), () -> consumer.ack(record))));
     assertThat(consumer.iterator().next().text()).isEqualTo("b");
   }
 
@@ -44,7 +47,8 @@ class InterruptTest extends GroupFixture {
   void groupPollReturnsNoBufferedMessage() {
     send(0, "b", "c");
     GroupConsumer consumer = group().build();
-    work(consumer.poll(1, TIMEOUT).get(0).text());
+    consumer.ack(consumer.poll(1, TIMEOUT));
+    Thread.currentThread().interrupt();
     assertInterrupted(() -> consumer.poll(1, TIMEOUT));
     assertThat(consumer.poll(1, TIMEOUT).get(0).text()).isEqualTo("c");
   }
@@ -53,7 +57,7 @@ class InterruptTest extends GroupFixture {
   void workerLoopStopsAndReleasesTheInterruptedJob() {
     send(0, "a", "b", "c");
     QueueConsumer worker = client.newQueueConsumer(topic).topics(topic).prefetch(10).build();
-    assertInterrupted(() -> worker.forEach(job -> work(job.text())));
+    assertInterrupted(() -> worker.forEach(job -> work(job.text(), job::ack)));
     assertThat(seen).containsExactly("a", "b");
     List<QueueMessage> rest =
         List.of(worker.poll(1, TIMEOUT).get(0), worker.poll(1, TIMEOUT).get(0));

@@ -46,7 +46,9 @@ class ShutdownHookTest extends GroupFixture {
               producer.send("key" + i, "late");
             }
           };
-      Duration timeout = action.equals("hang") ? Duration.ofMillis(500) : TIMEOUT;
+      // A close waits for the handler's sends, which a silent broker never stores.
+      Duration draining = arguments[4].equals(arguments[0]) ? TIMEOUT : Duration.ofSeconds(5);
+      Duration timeout = action.equals("hang") ? Duration.ofMillis(500) : draining;
       if (arguments[2].equals("queue")) {
         var worker = client.queueConsumer(topic, topic);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> worker.close(timeout)));

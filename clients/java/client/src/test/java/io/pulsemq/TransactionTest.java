@@ -42,6 +42,12 @@ class TransactionTest {
     return consumer.poll(1, Duration.ofMinutes(2)).get(0);
   }
 
+  private static ConsumerRecord nextAcked(GroupConsumer consumer) {
+    ConsumerRecord record = next(consumer);
+    consumer.ack(record);
+    return record;
+  }
+
   private GroupConsumer consumerOfNumbers(int count) {
     client.transact(
         tx -> {
@@ -67,7 +73,7 @@ class TransactionTest {
     client.admin().createTopic(new NewTopic(topic, 1, 0, Map.of("max.message.bytes", "4096")));
     GroupConsumer consumer = consumerOfNumbers(11);
     for (int i = 0; i < 11; i++) {
-      assertThat(next(consumer).text()).startsWith(i + " ");
+      assertThat(nextAcked(consumer).text()).startsWith(i + " ");
     }
   }
 
@@ -122,8 +128,9 @@ class TransactionTest {
   void abortRewindsThePartitionsThatTheFunctionDidNotReach() {
     client.admin().createTopic(topic, 2);
     GroupConsumer consumer = client.groupConsumer(topic, topic);
-    List<ConsumerRecord> polled;
+    List<ConsumerRecord> polled = List.of();
     do {
+      consumer.ack(polled);
       client.transact(
           tx -> {
             tx.send(ProducerRecord.of(topic, "a").withPartition(0));
@@ -135,7 +142,7 @@ class TransactionTest {
     abort(consumer, polled.get(0));
     Set<String> missing = new HashSet<>(polled.stream().map(Object::toString).toList());
     while (!missing.isEmpty()) {
-      missing.remove(next(consumer).toString());
+      missing.remove(nextAcked(consumer).toString());
     }
   }
 

@@ -104,7 +104,8 @@ final class HandlerLoop {
     Call call;
     synchronized (fetcher) {
       Deadline.never()
-          .await(fetcher, () -> stopped.isDone() || handout.takeForCall(records, limit.atMost(max)));
+          .await(
+              fetcher, () -> stopped.isDone() || handout.takeForCall(records, limit.atMost(max)));
       if (stopped.isDone()) {
         return false;
       }

@@ -44,7 +44,7 @@ class ShopTest {
       GroupConsumer billing = client.groupConsumer("billing", "orders");
       billing.handle(order -> {
         System.out.println(order.keyText() + " ordered " + order.text());
-        billing.commit(); // A service needs neither of these lines.
+        billing.ack(order); // A service needs neither of these lines.
         billing.close();
       });
     }
@@ -87,6 +87,26 @@ class ShopTest {
 
   private static void insertAll(GroupConsumer group, Database database) throws Exception {
     group.handleBatches(100, orders -> database.insert(orders));
+  }
+
+  @Test
+  void aLoopCommitsWhatItHasAcked() throws Exception {
+    try (MqClient client = MqClient.connect(address)) {
+      client.admin().createTopic("looped", 1);
+      client.producer("looped").send("2 books").join();
+      GroupConsumer group = client.groupConsumer("looping", "looped");
+      billInLoop(group, order -> group.close());
+      group.commit();
+      assertThat(client.admin().groupOffsets("looping").getFirst().committed()).isOne();
+    }
+  }
+
+  private static void billInLoop(GroupConsumer group, Handler<ConsumerRecord> billOrder)
+      throws Exception {
+    for (ConsumerRecord order : group) {
+      billOrder.handle(order);
+      group.ack(order);
+    }
   }
 
   @Test

@@ -54,14 +54,14 @@ class PropertiesTest extends Comparison {
     return run -> withAckMode(run, mode, listener(text -> run.seen.add(run.committed())));
   }
 
-  private static Function<Run, Object> commitsAfterAckingB(String mode) {
+  private static Function<Run, Object> commitsAfterAcking(String mode, String... texts) {
     return run ->
         withAckMode(
             run,
             mode,
             manualListener(
                 (text, ack) -> {
-                  if (text.equals("b")) {
+                  if (List.of(texts).contains(text)) {
                     ack.acknowledge().run();
                   }
                   run.seen.add(run.committed());
@@ -85,12 +85,18 @@ class PropertiesTest extends Comparison {
 
   @Same({"listener.ack-mode", "Acknowledgment"})
   void manualModeWaitsForTheIntervalInsteadOfThePoll() {
-    compare(List.of(0, 0, 0, 2, 2), List.of(0, 0, 0, 0, 2), commitsAfterAckingB("manual"));
+    compare(List.of(0, 0, 0, 2, 2), List.of(0, 0, 0, 0, 2), commitsAfterAcking("manual", "a", "b"));
   }
 
   @Same({"listener.ack-mode", "Acknowledgment"})
   void manualImmediateModeCommitsInTheAck() {
-    same(List.of(0, 2, 2, 2, 2), commitsAfterAckingB("manual_immediate"));
+    same(List.of(1, 2, 2, 2, 2), commitsAfterAcking("manual_immediate", "a", "b"));
+  }
+
+  @Same("Acknowledgment")
+  void anAckDoesNotCoverEarlierMessages() {
+    var onlyB = commitsAfterAcking("manual_immediate", "b");
+    compare(List.of(0, 2, 2, 2, 2), List.of(0, 0, 0, 0, 0), onlyB);
   }
 
   @Same("Acknowledgment")

@@ -45,13 +45,38 @@ class AcknowledgmentTest extends BrokerFixture {
                 seen.add(ack);
               }
             });
-    var second = (Acknowledgment) take(3).get(1);
+    List<Object> received = take(3);
+    var second = (Acknowledgment) received.get(1);
     assertThatThrownBy(() -> second.nack(Duration.ZERO))
         .hasMessageContaining("within the listener");
     second.acknowledge();
+    assertThat(committed()).isZero();
+    ((Acknowledgment) received.get(0)).acknowledge();
     assertThat(committed()).isEqualTo(atOnce);
     container.stop();
     assertThat(committed()).isEqualTo(2);
+  }
+
+  @Test
+  void aRetryDoesNotSkipAnEarlierUnacknowledgedMessage() {
+    properties.setAckMode(AckMode.MANUAL_IMMEDIATE);
+    send("ignored", "again", "last");
+    MqListenerContainer container =
+        listen(
+            new Object() {
+              @MqListener(topic = "${t}")
+              void on(
+                  String text,
+                  @Header(MqHeaders.DELIVERY_ATTEMPT) int attempt,
+                  Acknowledgment ack) {
+                if (!text.equals("ignored")) {
+                  decide(text, attempt, ack);
+                }
+              }
+            });
+    assertThat(take(3)).containsExactly("again 1", "again 2", "last 1");
+    container.stop();
+    assertThat(committed()).isZero();
   }
 
   @Test

@@ -50,8 +50,10 @@ class ListenerSettingsTest extends BrokerFixture {
             seen.add(acknowledgment);
           }
         });
-    ((Acknowledgment) take(2).get(0)).acknowledge();
-    assertThat(committed()).isEqualTo(2);
+    List<Object> received = take(2);
+    assertThat(committed()).isLessThan(2);
+    ((Acknowledgment) received.get(0)).acknowledge();
+    assertThat(committed()).isEqualTo(3);
   }
 
   @Test

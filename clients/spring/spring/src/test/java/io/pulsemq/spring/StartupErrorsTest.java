@@ -48,12 +48,6 @@ class StartupErrorsTest extends BrokerFixture {
               void on(@Valid Order order) {}
             }),
         Arguments.of(
-            "also commits earlier messages: add one to [on(Order)]",
-            new Handlers() {
-              @MqHandler(type = "note")
-              void later(String text, Acknowledgment acknowledgment) {}
-            }),
-        Arguments.of(
             "would never be sent: add @SendTo",
             new Object() {
               @MqListener(topic = "t")

@@ -152,6 +152,24 @@ class TypeDispatchTest extends BrokerFixture {
     eventually(() -> committed() == 2);
   }
 
+  @Test
+  void aGroupCanMixManualAndAutomaticAcks() {
+    @MqListener(topic = "${t}", id = "bean.on", ackMode = "manual-immediate")
+    class Mixed extends Handlers {
+      @MqHandler
+      void on(Refunded refunded, Acknowledgment acknowledgment) {
+        seen.add(acknowledgment);
+      }
+    }
+
+    send(new Refunded(1), new Paid(2), new Paid(3));
+    listen(new Mixed());
+    var first = (Acknowledgment) take(3).getFirst();
+    assertThat(committed()).isLessThan(1);
+    first.acknowledge();
+    eventually(() -> committed() == 3);
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {MqHeaders.TYPE, "__TypeId__"})
   void aCopiedTypeHeaderIsDroppedIfThePayloadTypeChanges(String name) {

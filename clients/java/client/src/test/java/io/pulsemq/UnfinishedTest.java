@@ -3,6 +3,7 @@ package io.pulsemq;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.PartitionException;
 import io.pulsemq.consumer.RebalanceListener;
@@ -18,7 +19,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.stream.Stream;
-import java.util.stream.StreamSupport;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -26,7 +27,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests that work is not silently lost or repeated when a consumer moves past it. */
 @ExtendWith(TestBrokerExtension.class)
-class ReadAheadTest {
+class UnfinishedTest {
   private static final Duration TIMEOUT = Duration.ofMinutes(2);
 
   private final String topic = UUID.randomUUID().toString();
@@ -46,13 +47,50 @@ class ReadAheadTest {
     client.close();
   }
 
+  private void assertUnfinished(ThrowingCallable read, String advice) {
+    assertThatThrownBy(read)
+        .hasMessageContainingAll(partition + " offset 0 was not acked", advice)
+        .isInstanceOfSatisfying(
+            MqException.class,
+            e -> {
+              assertThat(e.kind()).isEqualTo(MqException.Kind.UNFINISHED);
+              assertThat(e.temporary()).isFalse();
+            });
+  }
+
   @Test
-  void aNackAfterTheLoopHasAdvancedFails() {
-    var jobs = client.queueConsumer(topic, topic).iterator();
-    QueueMessage first = jobs.next();
-    jobs.next();
-    assertThatThrownBy(first.nack()::join).hasMessageContaining("use handle");
-    first.ack().join();
+  void aGroupLoopWithoutAnAckFailsAndGetsItsMessageAgain() {
+    GroupConsumer consumer = client.groupConsumer(topic, topic);
+    assertUnfinished(() -> consumer.forEach(record -> {}), "consumer.ack(record)");
+    assertThat(consumer.poll(1, TIMEOUT).get(0).text()).isEqualTo("a");
+    assertUnfinished(() -> consumer.poll(1, TIMEOUT), "autoMark(false)");
+  }
+
+  @Test
+  void aWorkerLoopWithoutAnAckFailsAndNacksItsJob() {
+    var worker = client.queueConsumer(topic, topic);
+    assertUnfinished(() -> worker.forEach(job -> {}), "job.ack()");
+    var jobs = Stream.generate(worker.iterator()::next).limit(3).peek(QueueMessage::ack);
+    assertThat(jobs.map(job -> job.text() + job.attempt())).containsOnly("a2", "b1", "c1");
+  }
+
+  @Test
+  void handlersDoNotStartAfterAnUnfinishedPoll() {
+    GroupConsumer consumer = client.newGroupConsumer(topic).topics(topic).autoMark(false).build();
+    consumer.poll(1, TIMEOUT);
+    assertUnfinished(() -> consumer.handle(record -> {}), "consumer.ack(records)");
+    assertThat(consumer.poll(1, TIMEOUT).get(0).text()).isEqualTo("a");
+  }
+
+  @Test
+  void puttingMessagesBackKeepsEarlierOnesUnfinished() {
+    GroupConsumer consumer = client.newGroupConsumer(topic).topics(topic).autoMark(false).build();
+    consumer.poll(1, TIMEOUT);
+    List<ConsumerRecord> second = consumer.poll(1, TIMEOUT);
+    consumer.poll(1, TIMEOUT);
+    consumer.putBack(second);
+    assertThat(consumer.poll(1, TIMEOUT).get(0).text()).isEqualTo("b");
+    assertUnfinished(consumer::commit, "consumer.ack(records)");
   }
 
   @Test
@@ -83,7 +121,7 @@ class ReadAheadTest {
   void aLoopKeepsAnExplicitNack() {
     var jobs = client.queueConsumer(topic, topic).iterator();
     jobs.next().nack();
-    assertThat(Stream.generate(jobs::next).limit(3).map(job -> job.record().text()))
+    assertThat(Stream.generate(jobs::next).limit(3).peek(QueueMessage::ack).map(QueueMessage::text))
         .containsExactlyInAnyOrder("a", "b", "c");
   }
 
@@ -103,17 +141,6 @@ class ReadAheadTest {
     assertThat(retried).succeedsWithin(TIMEOUT).isEqualTo(2);
     worker.close();
     assertThat(running).succeedsWithin(TIMEOUT);
-  }
-
-  @Test
-  void parallelStreamsAreRejected() {
-    List<Iterable<?>> consumers =
-        List.of(client.queueConsumer(topic, topic), client.groupConsumer(topic + "-g", topic));
-    for (Iterable<?> consumer : consumers) {
-      assertThatThrownBy(() -> StreamSupport.stream(consumer.spliterator(), true).findAny())
-          .hasMessageContaining("parallel stream");
-      assertThat(StreamSupport.stream(consumer.spliterator(), false).findAny()).isPresent();
-    }
   }
 
   @Test

@@ -1,0 +1,134 @@
+package io.pulsemq;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.producer.FlushException;
+import io.pulsemq.producer.Producer;
+import io.pulsemq.producer.SendException;
+import io.pulsemq.queue.QueueConsumer;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+
+/** Tests that a handler's message is finished only when the handler's sends are stored. */
+class HandlerSendsTest extends GroupFixture {
+  private final CompletableFuture<Integer> released = new CompletableFuture<>();
+
+  /** Returns a producer whose keyed sends wait until the test releases them. */
+  private Producer heldProducer() {
+    String out = topic + ".out";
+    client.admin().createTopic(out, 1);
+    return client.newProducer().topic(out).partitioner((key, count) -> released.join()).build();
+  }
+
+  @Test
+  void aFailedSendEndsAGroupsHandlersAndIsReportedOnce() {
+    send(0, "a");
+    Producer missing = client.producer("missing");
+    GroupConsumer consumer = group().build();
+    assertThatThrownBy(() -> consumer.handle(record -> missing.send("result")))
+        .isInstanceOf(SendException.class);
+    missing.flush();
+    assertThat(consumer.poll(1, TIMEOUT).get(0).text()).isEqualTo("a");
+    assertThat(committed(0)).isZero();
+  }
+
+  @Test
+  void aTimeoutOnItsFutureDoesNotEndASend() throws Exception {
+    send(0, "a", "b");
+    Producer held = heldProducer();
+    GroupConsumer consumer = group().build();
+    var calls = new CountDownLatch(2);
+    Handler<ConsumerRecord> handler =
+        record -> {
+          held.send("key", "result").completeOnTimeout(null, 1, TimeUnit.MILLISECONDS).join();
+          calls.countDown();
+        };
+    start(() -> consumer.handle(handler));
+    calls.await();
+    consumer.commit();
+    assertThat(committed(0)).isZero();
+    released.complete(0);
+    await(() -> committed(0) == 2);
+  }
+
+  @Test
+  void aTransactionWaitsForTheSendsOfEarlierCalls() throws Exception {
+    send(0, "a", "b");
+    Producer held = heldProducer();
+    GroupConsumer consumer = group().build();
+    var second = new CompletableFuture<Thread>();
+    Handler<ConsumerRecord> handler =
+        record -> {
+          if (record.offset() == 0) {
+            held.send("key", "result");
+          } else {
+            second.complete(Thread.currentThread());
+            client.transact(tx -> tx.ack(consumer, record));
+          }
+        };
+    var loop = start(() -> consumer.handle(handler));
+    await(() -> loop.isDone() || second.join().getState() == Thread.State.TIMED_WAITING);
+    released.complete(0);
+    await(() -> loop.isDone() || committed(0) == 2);
+    assertThat(loop).isNotDone();
+  }
+
+  @Test
+  void aJobWhoseSendFailsIsRetried() {
+    send(0, "a");
+    Producer missing = client.producer("missing");
+    QueueConsumer worker = client.queueConsumer(topic, topic);
+    var retried = new CompletableFuture<Void>();
+    start(
+        () ->
+            worker.handle(
+                job -> {
+                  if (job.attempt() == 1) {
+                    missing.send("result");
+                  } else {
+                    retried.complete(null);
+                  }
+                }));
+    assertThat(retried).succeedsWithin(TIMEOUT);
+    missing.flush();
+  }
+
+  @Test
+  void aFailedSendStaysWithItsProducerIfTheHandlerHasAcked() {
+    send(0, "a");
+    Producer missing = client.producer("missing");
+    QueueConsumer worker = client.queueConsumer(topic, topic);
+    worker.handle(
+        job -> {
+          missing.send("result");
+          job.ack();
+          worker.close();
+        });
+    assertThatThrownBy(missing::flush).isInstanceOf(FlushException.class);
+  }
+
+  @Test
+  void aWorkerWithOneThreadDoesNotWaitForEachSend() throws Exception {
+    send(0, "a", "b", "c");
+    Producer held = heldProducer();
+    QueueConsumer worker = client.queueConsumer(topic, topic);
+    var calls = new CountDownLatch(3);
+    start(
+        () ->
+            worker.handle(
+                job -> {
+                  held.send("key", "result");
+                  calls.countDown();
+                }));
+    calls.await();
+    assertThat(committed(0)).isZero();
+    released.complete(0);
+    worker.close();
+    assertThat(committed(0)).isEqualTo(3);
+  }
+}
