@@ -114,6 +114,14 @@ class WorkQueueTest {
   }
 
   @Test
+  void aQueueGroupCanBeResetOnlyInItsTopics() {
+    admin.seekGroup(topic, Map.of(new Partition(topic, 0), Position.EARLIEST), false);
+    var elsewhere = Map.of(new Partition(dead, 0), Position.EARLIEST);
+    assertThatThrownBy(() -> admin.seekGroup(topic, elsewhere, false))
+        .hasMessageContaining("does not consume topic");
+  }
+
+  @Test
   void aJobIsFoundByItsPositionOrId() {
     admin.alterTopic(topic, Map.of("dedup.window.ms", "1h"));
     var sent = producer.send(producer.toRecord("job").withId("now")).join();

@@ -436,9 +436,47 @@ public class Admin {
 
   /**
    * Resets a group's committed offsets, forward or backward. If the group has active consumers,
-   * this fails with {@code GROUP_NOT_EMPTY} unless {@code force} is true, which removes them.
+   * this fails with {@code GROUP_NOT_EMPTY} unless {@code force} is true, which removes them. A
+   * queue group must already consume the topics.
    */
   public void seekGroup(String group, Map<Partition, Position> positions, boolean force) {
+    if (isQueueGroup(group)) {
+      positions.keySet().stream()
+          .map(Partition::topic)
+          .distinct()
+          .forEach(topic -> requireConsumed(group, topic));
+    }
+    resetOffsets(group, positions, force);
+  }
+
+  private boolean isQueueGroup(String group) {
+    try {
+      return describeGroup(group).queue();
+    } catch (MqException e) {
+      if (e.code() != Code.UNKNOWN_GROUP) {
+        throw e;
+      }
+      return false;
+    }
+  }
+
+  /** An offset alone doesn't attach a queue group, so retention could delete its jobs. */
+  private void requireConsumed(String group, String topic) {
+    var newest = new NewestTopics();
+    Supplier<List<MetadataTopic>> named =
+        () ->
+            newest.update(topicPages(false)).stream()
+                .filter(each -> each.name().equals(topic))
+                .toList();
+    if (retry(() -> readQueue(group, named.get())).isEmpty()) {
+      throw new MqException(
+          Code.INVALID_REQUEST,
+          "queue group '%s' does not consume topic '%s'; add it first with createQueue"
+              .formatted(group, topic));
+    }
+  }
+
+  void resetOffsets(String group, Map<Partition, Position> positions, boolean force) {
     Map<Partition, Long> offsets = new TreeMap<>();
     positions.forEach((partition, position) -> offsets.put(partition, offset(partition, position)));
     long epoch =

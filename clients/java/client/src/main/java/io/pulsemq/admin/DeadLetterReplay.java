@@ -195,7 +195,7 @@ final class DeadLetterReplay {
     try (var producer = new Producer.Builder(cluster).build()) {
       messages.stream().map(producer::send).toList().forEach(Deadline.never()::await);
     }
-    admin.seekGroup(group, Map.of(partition, Position.offset(next)), false);
+    admin.resetOffsets(group, Map.of(partition, Position.offset(next)), false);
     return messages.size();
   }
 
