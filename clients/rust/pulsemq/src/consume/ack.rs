@@ -38,6 +38,8 @@ pub struct Read {
     pub moves: u64,
     /// Whether the next read fails while the message is open.
     pub blocks_next: bool,
+    /// Whether a stream has returned it as a delivery.
+    pub streamed: bool,
 }
 
 /// The time by which the application must ack its messages.
@@ -132,6 +134,7 @@ pub fn ack(
     offset: i64,
     check: impl FnOnce(&Partition) -> bool,
 ) -> bool {
+    state.streaming.has_acked = true;
     let Some(p) = state.partitions.get_mut(&id) else { return false };
     if !check(p) {
         return false;
@@ -153,8 +156,10 @@ impl Reader {
     /// Finishes a consumer group's message. The group commits each partition up to its first
     /// message without an ack, so acks may come in any order and from any task. An ack does no I/O.
     ///
-    /// It does nothing if the message was already acked, if its partition has since been revoked or
-    /// rewound, or if the consumer has no group.
+    /// It does nothing if the message was already acked, or if the consumer has no group. After a
+    /// revocation, rewind or log truncation, it does nothing until the offset is delivered again, and
+    /// then finishes that message. [`GroupDelivery::ack`](crate::GroupDelivery::ack) covers only its
+    /// own delivery.
     pub fn ack(&self, record: &Record) {
         let (state, Record { topic, partition, offset, .. }) = (&mut self.0.state.lock(), record);
         // The partition of the last read needs no lookup by name.
@@ -192,7 +197,7 @@ impl Reader {
         }
         // This also ends the deliveries that an earlier drop has given back.
         for id in state.select(|p| !state.calls.has(&p.place.name) && p.open.is_empty()) {
-            state.partitions.entry(id).and_modify(|p| p.moves += 1);
+            state.partitions.entry(id).and_modify(Partition::end_deliveries);
         }
         state.notify();
         e

@@ -150,3 +150,53 @@ async fn a_commit_in_a_revoke_callback_does_not_ack_the_last_read() {
     group.close().await;
     assert_eq!(broker.committed(0), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_does_not_ack_a_concurrent_delivery() {
+    let (broker, mut group) = FakeGroup::start(1, 2, Default::default()).await;
+    let (first, second) = (next(&mut group).await, next(&mut group).await);
+    first.ack();
+    group.commit().await.unwrap();
+    assert_eq!(broker.committed(0), 1);
+    drop(second);
+    expect_unfinished(group.recv().await.unwrap().unwrap_err(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_from_another_task_does_not_ack_the_first_delivery() {
+    let (broker, group) = FakeGroup::start(1, 1, Default::default()).await;
+    let (mut records, group) = (group.records(), Arc::new(group));
+    let (delivery, timer) = (records.recv().await, group.clone());
+    tokio::spawn(async move { timer.commit().await }).await.unwrap().unwrap();
+    assert_eq!(broker.committed(0), 0);
+    drop(delivery);
+    expect_unfinished(records.recv().await.unwrap().unwrap_err(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_ack_from_before_a_truncation_covers_only_a_message_that_was_kept() {
+    let (broker, mut group) = FakeGroup::start(1, 2, Default::default()).await;
+    let (kept, truncated) = (next(&mut group).await, next(&mut group).await);
+    broker.0.update(|state| (state.truncated_to, state.records) = (Some(1), 3));
+    let e = group.recv().await.unwrap().unwrap_err();
+    assert_eq!(e.notice().unwrap().goes_on_at, Some(1));
+    let new = next(&mut group).await;
+    kept.ack();
+    truncated.ack();
+    sleep(2 * SECOND).await;
+    assert_eq!((new.offset, broker.committed(0)), (1, 1));
+    new.ack();
+    sleep(2 * SECOND).await;
+    assert_eq!(broker.committed(0), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn loops_that_keep_exiting_at_one_message_cause_one_warning() {
+    let (_broker, group) = FakeGroup::start(1, 2, Default::default()).await;
+    for warnings in [0, 1, 1] {
+        let mut records = group.records();
+        drop(records.recv().await.unwrap().unwrap());
+        drop(records);
+        assert_eq!(test_log::count("two loops in a row"), warnings);
+    }
+}

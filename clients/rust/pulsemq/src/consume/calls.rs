@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::Reader;
-use super::state::{PartitionId, State};
+use super::state::{Partition, PartitionId, Position, State, at};
 use crate::produce::Sends;
 use crate::waiting::Guard;
 use crate::{Error, ErrorKind, PayloadError, Record, TopicPartition};
@@ -41,6 +41,28 @@ struct Running {
     alive: Option<oneshot::Sender<()>>,
 }
 
+/// The calls that were waiting for their sends at a partition's last seek. No commit passes them.
+#[derive(Clone, Copy)]
+pub struct SeekedPast {
+    pub from: Position,
+    /// The number of the last such call.
+    last_wait: u64,
+    remaining: usize,
+}
+
+impl Partition {
+    /// Keeps the waiting calls unfinished during a seek, because the application can't see them.
+    pub fn keep_waiting_calls(&mut self) {
+        if self.waiting_calls > 0 {
+            let earlier = self.seeked_past.map(|calls| calls.from);
+            let first = self.first_open();
+            let from = earlier.filter(|from| from.offset < first.offset).unwrap_or(first);
+            self.seeked_past =
+                Some(SeekedPast { from, last_wait: self.last_wait, remaining: self.waiting_calls });
+        }
+    }
+}
+
 /// The records of a call.
 #[derive(Clone)]
 struct Span {
@@ -52,16 +74,39 @@ struct Span {
 impl Span {
     /// Finishes the records or gives them back, unless their partition has been moved or lost.
     fn end(&self, reader: &Reader, state: &mut State, succeeded: bool) {
-        let Some(p) = state.partitions.get_mut(&self.id).filter(|p| p.moves == self.moves) else {
+        let Some(p) = state.partitions.get_mut(&self.id) else { return };
+        let offsets = self.offsets.start..self.offsets.end.min(p.valid_below(self.moves));
+        if offsets.is_empty() {
             return;
-        };
+        }
         if succeeded {
-            if state.manual && p.open.first_below(self.offsets.end).is_some() {
+            if state.manual && p.open.first_below(offsets.end).is_some() {
                 p.collected_from = Some(p.committable());
             }
-            p.finish(self.offsets.clone());
+            p.finish(offsets);
         } else {
-            reader.give_back(state, self.id, self.offsets.start);
+            reader.give_back(state, self.id, offsets.start);
+        }
+    }
+
+    /// Ends a call that was waiting during a seek. A failure moves the partition back to it.
+    fn end_after_seek(&self, reader: &Reader, state: &mut State, succeeded: bool) {
+        let Some(p) = state.partitions.get_mut(&self.id) else { return };
+        if state.manual {
+            p.collected_from = Some(p.committable());
+        }
+        p.seeked_past.take_if(|calls| {
+            calls.remaining -= 1;
+            calls.remaining == 0
+        });
+        if !succeeded {
+            let offset = self.offsets.start.min(p.first_open().offset);
+            p.keep_waiting_calls();
+            p.move_to(at(offset), false);
+            p.acks.floor = p.acks.floor.min(offset);
+            p.skipped = p.acks.open.map(|transaction| (transaction, offset)).or(p.skipped);
+            state.stop(self.id);
+            reader.start(state, self.id);
         }
     }
 
@@ -78,7 +123,7 @@ impl Span {
     }
 
     /// Ends a call whose handler has returned `Ok`, once its sends have ended.
-    async fn end_after(self, reader: Reader, sends: Sends) {
+    async fn end_after(self, reader: Reader, sends: Sends, wait: u64) {
         sends.ended().await;
         reader.0.state.update(|state| {
             let Some(p) = state.partitions.get_mut(&self.id) else { return };
@@ -95,7 +140,11 @@ impl Span {
             {
                 state.calls.failure.get_or_insert(self.describe(&p.place.name, e.into()));
             }
-            self.end(&reader, state, succeeded);
+            if p.seeked_past.is_some_and(|calls| wait <= calls.last_wait) {
+                self.end_after_seek(&reader, state, succeeded);
+            } else {
+                self.end(&reader, state, succeeded);
+            }
         });
     }
 }
@@ -232,9 +281,13 @@ impl Drop for Call {
                 Some(Ok(sends)) if sends.have_succeeded() => span.end(reader, state, true),
                 Some(Ok(sends)) => {
                     // A call is canceled when its partition is removed, so this one still exists.
-                    state.partitions.entry(span.id).and_modify(|p| p.waiting_calls += 1);
-                    state.calls.waiting += 1;
-                    reader.0.cluster.runtime.spawn(span.clone().end_after(reader.clone(), sends));
+                    if let Some(p) = state.partitions.get_mut(&span.id) {
+                        p.waiting_calls += 1;
+                        p.last_wait += 1;
+                        state.calls.waiting += 1;
+                        let ending = span.clone().end_after(reader.clone(), sends, p.last_wait);
+                        reader.0.cluster.runtime.spawn(ending);
+                    }
                 }
                 Some(Err(e)) => {
                     state.calls.failure.get_or_insert(e);

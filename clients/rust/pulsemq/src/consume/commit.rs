@@ -71,6 +71,13 @@ impl Group {
     /// Acks the last read and commits every finished record, or fails.
     pub async fn commit_returned(self: &Arc<Self>) -> Result<()> {
         let stale = |why| ErrorKind::Refused(Code::STALE_EPOCH).because(why);
+        // A rebalance has already waited for the calls, and can't wait longer.
+        let may_ack = !in_callback() && {
+            let last_read = || self.state().lock().at_hand.map(|read| (read.id, read.offset));
+            let before = last_read();
+            self.wait_for_sends().await;
+            before == last_read()
+        };
         // One lock covers all steps, so a partition that is lost is either committed or reported.
         let (owned, blocked, unfinished, commits) = {
             let state = &mut self.state().lock();
@@ -83,6 +90,7 @@ impl Group {
                     offset: -1,
                     moves: 0,
                     blocks_next: false,
+                    streamed: false,
                 });
             }
             let mut ids = state.unsettled();
@@ -93,7 +101,7 @@ impl Group {
                 }
             }
             let owned = state.at_hand.is_none_or(|read| state.partitions.contains_key(&read.id));
-            let unfinished = self.ack_last_read(state);
+            let unfinished = self.ack_last_read(state, may_ack);
             for id in &ids {
                 state.partitions.entry(*id).and_modify(|p| p.collected_from = None);
             }
@@ -110,20 +118,39 @@ impl Group {
         if owned { Ok(()) } else { Err(stale("the partition was reassigned")) }
     }
 
+    /// Waits for the sends of the handler calls that have returned.
+    async fn wait_for_sends(&self) {
+        let ends: Vec<_> = {
+            let state = self.state().lock();
+            let waiting = state.touched().filter(|(_, p)| p.waiting_calls > 0);
+            waiting.map(|(id, p)| (id, p.position.offset)).collect()
+        };
+        let has_ended = |state: &State, (id, end): &(PartitionId, i64)| {
+            state.partitions.get(id).is_none_or(|p| {
+                p.waiting_calls == 0 || (p.seeked_past.is_none() && p.first_open().offset >= *end)
+            })
+        };
+        self.state()
+            .until(|state| state.left || ends.iter().all(|end| has_ended(state, end)))
+            .await;
+    }
+
     /// Acks the last read. If another message is open, it gives that back and returns its error.
-    fn ack_last_read(&self, state: &mut Guard<'_, State>) -> Option<Error> {
+    /// Without `may_ack`, a loop may still be working on its last read.
+    fn ack_last_read(&self, state: &mut Guard<'_, State>, may_ack: bool) -> Option<Error> {
         if state.calls.looping {
             return None;
         }
-        // During a rebalance callback, the loop may still be working on its last read.
         let last = state.at_hand;
-        if let Some(Read { id, offset, .. }) = last.filter(|_| !in_callback()) {
-            state.partitions.entry(id).and_modify(|p| p.finish(offset..offset + 1));
-        }
         let is_earlier = |id, p: &Partition| {
             last.is_none_or(|last| last.id != id || p.open.first_below(last.offset).is_some())
         };
         let earlier = state.first_unacked("before the commit of a later read", is_earlier);
+        if let Some(Read { id, offset, streamed, .. }) = last.filter(|_| may_ack)
+            && (!streamed || (earlier.is_none() && state.streaming.acks_by_commit()))
+        {
+            state.partitions.entry(id).and_modify(|p| p.finish(offset..offset + 1));
+        }
         let e = state.dropped.take().or(earlier)?;
         Some(self.reader.fail_unfinished(state, e))
     }

@@ -12,9 +12,48 @@ use super::ack::{ack, unfinished};
 use super::state::PartitionId;
 use crate::lifetime::Lifetime;
 use crate::waiting::Ticket;
-use crate::{ErrorKind, Record, Result};
+use crate::{Error, ErrorKind, Record, Result};
 
 const ADD_ACK: &str = "Add delivery.ack() after you process or skip it, or use group.handle()";
+
+/// How the application uses a group's streams.
+#[derive(Default)]
+pub struct Streaming {
+    /// Whether the application has acked a message itself.
+    pub has_acked: bool,
+    /// The task of the last read before the first ack.
+    task: Option<tokio::task::Id>,
+    /// The error text for the last delivery that a loop has exited with, and whether the log has it.
+    last_abandoned: Option<(String, bool)>,
+}
+
+impl Streaming {
+    #[inline]
+    pub fn note_read(&mut self) {
+        if !self.has_acked {
+            self.task = tokio::task::try_id();
+        }
+    }
+
+    /// Returns whether the caller is a loop that commits instead of acking. In any other program,
+    /// the last delivery may still be in progress during a commit.
+    pub fn acks_by_commit(&self) -> bool {
+        !self.has_acked && self.task == tokio::task::try_id()
+    }
+
+    /// Warns of a program that starts a loop for each read, and so repeats one message forever.
+    fn note_exit(&mut self, e: &Error) {
+        let text = e.to_string();
+        match &mut self.last_abandoned {
+            Some((last, logged)) if *last == text => {
+                if !std::mem::replace(logged, true) {
+                    log::warn!("two loops in a row have exited at the same message: {e}");
+                }
+            }
+            other => *other = Some((text, false)),
+        }
+    }
+}
 
 /// A message from a consumer group's stream. It dereferences to a [`Record`].
 ///
@@ -34,7 +73,8 @@ impl GroupDelivery {
     #[inline]
     pub fn ack(mut self) {
         let Some((id, moves)) = self.source.take() else { return };
-        ack(&mut self.reader.0.state.lock(), id, self.record.offset, |p| p.moves == moves);
+        let offset = self.record.offset;
+        ack(&mut self.reader.0.state.lock(), id, offset, |p| offset < p.valid_below(moves));
     }
 }
 
@@ -43,7 +83,7 @@ impl Drop for GroupDelivery {
         let (Some((id, moves)), offset) = (self.source, self.record.offset) else { return };
         let mut state = self.reader.0.state.lock();
         let Some(p) = state.partitions.get(&id) else { return };
-        if p.moves == moves && !p.acks.rewind && p.open.get(offset).is_some() {
+        if offset < p.valid_below(moves) && !p.acks.rewind && p.open.get(offset).is_some() {
             let e = unfinished(&p.place.name, offset, "before it was dropped", ADD_ACK);
             state.dropped.get_or_insert(e);
             self.reader.give_back(&mut state, id, offset);
@@ -112,6 +152,9 @@ impl Stream for Records {
 impl Drop for Records {
     fn drop(&mut self) {
         self.reader.0.state.cancel(&self.ticket);
-        self.reader.0.state.lock().dropped = None;
+        let mut state = self.reader.0.state.lock();
+        if let Some(e) = state.dropped.take() {
+            state.streaming.note_exit(&e);
+        }
     }
 }

@@ -29,6 +29,8 @@ pub struct State {
     pub fenced: bool,
     /// The error of the next fetch.
     pub fetch_error: Option<Code>,
+    /// The log end of a truncation, which the next fetch reports.
+    pub truncated_to: Option<i64>,
     pub is_member: bool,
     assignment: GroupAssignment,
     applied: i64,
@@ -146,6 +148,14 @@ impl FakeGroup {
     fn fetch(&self, call: Call) {
         if let Some(code) = self.0.lock().fetch_error.take() {
             return call.reject(code);
+        }
+        if let Some(end_offset) = self.0.lock().truncated_to.take() {
+            let truncation = Some(Truncation { end_offset, ..Default::default() });
+            return call.fail(&Failure {
+                code: Code::LOG_TRUNCATED,
+                truncation,
+                ..Default::default()
+            });
         }
         let offsets = call.request::<FetchRequest>().offset..self.0.lock().records;
         let earliest = self.0.lock().earliest;

@@ -137,12 +137,17 @@ impl GroupConsumer {
 
     /// Acks the message of the last read, commits all finished messages, and waits until the commit
     /// is durable. It acks nothing while a [handler](Self::handle) runs, or in a rebalance callback.
+    /// It first waits for the sends of the handler calls that have returned.
+    ///
+    /// A [`GroupDelivery`] may still be in progress during a commit. So a commit acks it only if the
+    /// same task has read it, and the application has never acked a message itself.
     ///
     /// # Errors
     ///
     /// Fails with [`ErrorKind::Unfinished`] if a message of an earlier read has no ack, or if a
     /// delivery was dropped. That message is then redelivered. A read that times out counts as the
     /// last read. It also fails if a transaction on the messages is open or has just been aborted.
+    /// If a [`Records`] loop exits without an ack, a later commit succeeds without that message.
     ///
     /// It fails with `STALE_EPOCH` if the last message's partition was lost, or has moved because a
     /// rebalance reached its deadline. After a close, it works until another consumer takes over,

@@ -151,6 +151,9 @@ impl Reader {
     /// Moves the read position of a partition and discards its prefetched messages. This also
     /// restarts a stopped partition. In a group, acks of the partition's earlier messages then do
     /// nothing. A group's committed offset never moves backward.
+    ///
+    /// A handler call that has returned and waits for its sends is not skipped. If one of them fails,
+    /// the partition moves back to that call's message.
     pub fn seek(&self, topic: &str, partition: u32, offset: i64) -> Result<()> {
         require(offset >= 0, "the offset must not be negative")?;
         // It may have stopped at a namesake.
@@ -159,6 +162,7 @@ impl Reader {
         let id = assigned(&state, topic, partition)?;
         if let Some(p) = state.touch(id) {
             p.place.topic_id = known.map_or(p.place.topic_id, |topic| topic.id);
+            p.keep_waiting_calls();
             p.move_to(at(offset), false);
             p.acks = Acks::starting_at(offset);
         }
@@ -262,10 +266,13 @@ fn end_read(
     previous: Option<PartitionId>,
     source: Option<&mut Option<(PartitionId, u64)>>,
 ) {
-    let State { at_hand, last_read, manual, .. } = &mut **state;
+    let State { at_hand, last_read, manual, streaming, .. } = &mut **state;
     if let Some(read) = at_hand {
         match source {
-            Some(source) => *source = Some((read.id, read.moves)),
+            Some(source) => {
+                (*source, read.streamed) = (Some((read.id, read.moves)), true);
+                streaming.note_read();
+            }
             None => read.blocks_next = !*manual,
         }
         if *manual {

@@ -6,8 +6,9 @@ use std::ops::Range;
 use tokio::time::Instant;
 
 use super::ack::{Deadlines, Read};
-use super::calls::Calls;
+use super::calls::{Calls, SeekedPast};
 use super::delivering::Delivering;
+use super::delivery::Streaming;
 use super::open_set::{OpenSet, Run};
 use super::prefetched::Prefetched;
 use super::transaction::Acks;
@@ -48,8 +49,13 @@ pub struct Partition {
     pub collected_from: Option<Position>,
     /// Counts the seeks and rewinds, each of which ends the earlier deliveries and handler calls.
     pub moves: u64,
+    /// The offsets of the latest moves that were log truncations, which keep the messages below them.
+    truncations: Vec<i64>,
     /// The handler calls that have returned, and wait for their sends.
     pub waiting_calls: usize,
+    /// Numbers the waiting calls.
+    pub last_wait: u64,
+    pub seeked_past: Option<SeekedPast>,
     pub committed: Option<i64>, // once it is taken over
     pub from_earliest: bool,    // it wants the earliest record, and has read none yet
     pub paused: bool,
@@ -75,6 +81,7 @@ impl Partition {
     pub fn committable(&self) -> Position {
         let limits =
             self.acks.staged.first().map(|run| run.start).into_iter().chain(self.collected_from);
+        let limits = limits.chain(self.seeked_past.map(|calls| calls.from));
         limits.fold(self.first_open(), |a, b| if b.offset < a.offset { b } else { a })
     }
 
@@ -99,7 +106,34 @@ impl Partition {
         self.forget_from(0);
         self.read_from(position);
         self.from_earliest = from_earliest;
+        self.end_deliveries();
+    }
+
+    /// Makes the acks of all earlier deliveries and handler calls do nothing.
+    pub fn end_deliveries(&mut self) {
         self.moves += 1;
+        self.truncations.clear();
+    }
+
+    /// Continues reading after a gap or a log truncation. New messages reuse truncated offsets.
+    fn resume_at(&mut self, offset: i64) {
+        if offset < self.position.offset {
+            if self.open.is_empty() {
+                self.truncations.clear();
+            }
+            self.truncations.push(offset);
+            self.moves += 1;
+        }
+        self.read_from(at(offset));
+    }
+
+    /// Returns the offset below which a delivery or call from that number of moves still counts.
+    #[inline]
+    pub fn valid_below(&self, moves: u64) -> i64 {
+        let Some(first) = self.truncations.len().checked_sub((self.moves - moves) as usize) else {
+            return 0;
+        };
+        self.truncations[first..].iter().copied().min().unwrap_or(i64::MAX)
     }
 
     /// Continues reading at a position. The open messages before it stay open.
@@ -169,6 +203,7 @@ pub struct State {
     pub last_read: Option<PartitionId>,
     /// The error for a delivery that was dropped without an ack, until a read or commit returns it.
     pub dropped: Option<Error>,
+    pub streaming: Streaming,
     /// Only a group has deadlines and open messages.
     pub deadlines: Option<Deadlines>,
     /// Since when it is the application's turn; none while it waits for records.
@@ -207,7 +242,10 @@ impl State {
             open: OpenSet::default(),
             collected_from: None,
             moves: 0,
+            truncations: Vec::new(),
             waiting_calls: 0,
+            last_wait: 0,
+            seeked_past: None,
             committed: None,
             from_earliest: false,
             paused: false,
@@ -333,8 +371,13 @@ impl State {
                 self.touched.push(id);
             }
             if let Some(record) = p.next_decoded(due) {
-                self.at_hand =
-                    Some(Read { id, offset: record.offset, moves: p.moves, blocks_next: false });
+                self.at_hand = Some(Read {
+                    id,
+                    offset: record.offset,
+                    moves: p.moves,
+                    blocks_next: false,
+                    streamed: false,
+                });
                 return Some(Ok(record));
             }
             p.skip_gap();
@@ -352,7 +395,7 @@ impl State {
                 }
             } else if let Some(e) = p.prefetched.take_error() {
                 if let Some(offset) = e.notice().and_then(|notice| notice.goes_on_at) {
-                    p.read_from(at(offset));
+                    p.resume_at(offset);
                     p.committed = p.committed.min(Some(offset));
                     p.acks.floor = p.acks.floor.min(offset);
                 }

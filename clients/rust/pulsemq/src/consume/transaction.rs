@@ -101,7 +101,7 @@ impl GroupConsumer {
         let reject = |why| fail(Code::INVALID_TRANSACTION_STATE, why);
         let state = &mut *self.group.state().lock();
         state.away_since = state.away_since.and(Some(Instant::now()));
-        state.commits = true;
+        (state.commits, state.streaming.has_acked) = (true, true);
         let id = state.find(&TopicPartition { topic: topic.clone(), partition: *partition });
         let Some((id, p)) = id.zip(id.and_then(|id| state.touch(id))) else {
             return fail(Code::STALE_EPOCH, "the consumer does not own the partition");
@@ -160,7 +160,7 @@ impl StagedOffset {
                 return Some(Err(stale.because("the consumer no longer owns the partition")));
             };
             let open = p.open.first_below(next.offset);
-            if open.is_some() && p.waiting_calls > 0 {
+            if (open.is_some() || p.seeked_past.is_some()) && p.waiting_calls > 0 {
                 return None;
             }
             let skipped = p.skipped.filter(|(by, _)| by == transaction).map(|(_, offset)| offset);

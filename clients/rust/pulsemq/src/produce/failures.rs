@@ -116,6 +116,12 @@ impl FailedBatch {
         self.received[index]
     }
 
+    /// Returns whether the batch belongs to a producer, and no flush will report it anymore.
+    pub fn is_reported_by(&self, producer: &ProducerFailures) -> bool {
+        std::ptr::eq(&*self.producer, producer)
+            && !producer.client.0.lock().all.contains_key(&(producer.number, self.batch))
+    }
+
     /// Notes that the application has received the error of a message.
     pub fn receive(&mut self, index: usize) {
         let (mut entries, key) =

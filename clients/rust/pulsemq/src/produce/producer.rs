@@ -340,7 +340,8 @@ impl Producer {
         let last = buffer.lock().end_lingers();
         buffer.until(|b| b.pending.keys().next().is_none_or(|oldest| oldest.0 > last)).await;
         tokio::task::yield_now().await; // lets the tasks that await a send receive its error first
-        buffer.lock().failures.report()
+        let failures = buffer.lock().failures.clone();
+        failures.report().inspect_err(|_| super::Sends::receive_reported(&failures))
     }
 
     /// Stops accepting messages and flushes. Messages that are still unacknowledged after 30

@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use super::delivery::{Outcome, Part};
+use super::failures::ProducerFailures;
 use crate::Error;
 
 tokio::task_local! {
@@ -65,6 +66,22 @@ impl Sends {
             }
             let (topic, outcome) = (topic.clone(), outcome.clone());
             slices.push(Slice { topic, outcome, indexes: index..index + 1 });
+        });
+    }
+
+    /// Notes that a flush has returned a producer's failures to the current handler call, if any.
+    pub(super) fn receive_reported(producer: &ProducerFailures) {
+        _ = CURRENT.try_with(|sends| {
+            for Slice { outcome, indexes, .. } in &sends.borrow().0 {
+                for Part { range, failed, .. } in outcome.lock().iter_mut() {
+                    if let Some(failed) = failed
+                        && failed.is_reported_by(producer)
+                    {
+                        let own = indexes.start.max(range.start)..indexes.end.min(range.end);
+                        own.for_each(|index| failed.receive(index - range.start));
+                    }
+                }
+            }
         });
     }
 

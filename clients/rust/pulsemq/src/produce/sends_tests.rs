@@ -9,7 +9,7 @@ use crate::consume::fake_group::{FakeGroup, SECOND};
 use crate::net::fake::Fake;
 use crate::protocol::*;
 use crate::resume_tests::worker_with_a_job;
-use crate::{Client, ErrorKind, Message, ProducerOptions, Record, Result};
+use crate::{Client, ErrorKind, GroupOptions, Message, ProducerOptions, Record, Result};
 
 /// Returns a producer with a broker of its own, which gets one request per message.
 async fn producer() -> (Fake, Producer) {
@@ -61,6 +61,80 @@ async fn the_failed_send_of_a_failed_handler_stays_with_the_flush() {
     group.handle(handler).await.unwrap_err();
     output.next::<ProduceRequest>().await.reject(Code::NOT_ALLOWED);
     assert_eq!(producer.flush().await.unwrap_err().kind(), ErrorKind::SendsFailed { count: 1 });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_seek_does_not_skip_a_call_that_waits_for_its_send() {
+    for stored in [true, false] {
+        let (broker, group) = FakeGroup::start(1, 3, Default::default()).await;
+        let (output, producer) = producer().await;
+        let handler = |record: Record| {
+            if record.offset == 1 {
+                group.seek("t", 0, 2).unwrap();
+            }
+            let producer = producer.clone();
+            async move { if record.offset == 0 { submit(producer).await } else { Ok(()) } }
+        };
+        let respond = async {
+            let send = output.next::<ProduceRequest>().await;
+            sleep(2 * SECOND).await;
+            assert_eq!(broker.committed(0), 0);
+            match stored {
+                true => send.respond(&ProduceResponse::default()),
+                false => send.reject(Code::NOT_ALLOWED),
+            }
+            sleep(2 * SECOND).await;
+            if !stored {
+                assert_eq!(group.recv().await.unwrap().unwrap().offset, 0);
+            }
+            group.close().await;
+        };
+        assert_eq!(tokio::join!(group.handle(handler), respond).0.is_ok(), stored);
+        assert_eq!(broker.committed(0), if stored { 3 } else { 0 });
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_waits_for_the_sends_of_a_call_that_has_returned() {
+    let options = GroupOptions { commit_interval: None, ..Default::default() };
+    let (broker, group) = FakeGroup::start(1, 1, options).await;
+    let (output, producer) = producer().await;
+    let commit = async {
+        let send = output.next::<ProduceRequest>().await;
+        let respond = async {
+            sleep(2 * SECOND).await;
+            send.respond(&ProduceResponse::default());
+        };
+        tokio::join!(group.commit(), respond).0.unwrap();
+        assert_eq!(broker.committed(0), 1);
+        group.close().await;
+    };
+    tokio::join!(group.handle(|_| submit(producer.clone())), commit).0.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_handlers_own_flush_receives_the_error_of_its_send() {
+    for own in [true, false] {
+        let (broker, group) = FakeGroup::start(1, 1, Default::default()).await;
+        let (output, producer) = producer().await;
+        let handler = |_: Record| {
+            let producer = producer.clone();
+            async move {
+                submit(producer.clone()).await?;
+                let flush = async move { producer.flush().await };
+                let flushed = if own { flush.await } else { tokio::spawn(flush).await.unwrap() };
+                assert_eq!(flushed.unwrap_err().kind(), ErrorKind::SendsFailed { count: 1 });
+                Result::<()>::Ok(())
+            }
+        };
+        let respond = async {
+            output.next::<ProduceRequest>().await.reject(Code::NOT_ALLOWED);
+            sleep(2 * SECOND).await;
+            group.close().await;
+        };
+        assert_eq!(tokio::join!(group.handle(handler), respond).0.is_ok(), own);
+        assert_eq!(broker.committed(0), i64::from(own));
+    }
 }
 
 #[tokio::test(start_paused = true)]
