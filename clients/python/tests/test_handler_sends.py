@@ -41,6 +41,10 @@ async def in_a_task(producer: Producer) -> None:
     spawn(producer.send("t", "v"))
 
 
+async def in_an_unawaited_gather(producer: Producer) -> None:
+    asyncio.gather(producer.send("t", "v"), producer.send("t", "v"))
+
+
 async def while_admitted(producer: Producer) -> None:
     spawn(producer.submit("unknown", "v"))
     await asyncio.sleep(0)
@@ -59,7 +63,7 @@ async def with_a_callback(producer: Producer) -> None:
     (await producer.submit("t", "v")).when_done(lambda _: None)
 
 
-UNOBSERVED = [submit, submit_keyed, submit_batch, in_a_task, while_admitted]
+UNOBSERVED = [submit, submit_keyed, submit_batch, in_a_task, in_an_unawaited_gather, while_admitted]
 OBSERVED = [awaited, gathered, with_a_callback]
 
 

@@ -45,6 +45,8 @@ class Acking(Reading):
         # If it was a loop's, its message and that message's run, which the next one can reuse.
         self._looped: Record | None = None
         self._run = Run(0, 0, -1, 0)
+        self._loops = 0  # how many have started
+        self._loop_exited = False  # since the last read
 
     def ack(self, records: Record | Iterable[Record]) -> None:
         """Mark a message, or each message of a list, as processed.
@@ -89,7 +91,13 @@ class Acking(Reading):
     def _close_messages(self, first: Record, last: Record) -> None:
         key = first.topic, first.partition
         if p := self._partitions.get(key) or self._closed_with.get(key):
+            if p.replacements and (expected := p.replacements.get(first.offset)) is not None:
+                if expected != hash(first):
+                    return  # the ack is for a message that a truncation has removed
+                del p.replacements[first.offset]
             p.open.close(first.offset, last.offset + 1)
+            if p.collected.runs:
+                p.collected.close(first.offset, last.offset + 1)
 
     def _watch_acks(self) -> None:
         """Apply the acks so far, and make the next one notify _asked."""
@@ -127,7 +135,8 @@ class Acking(Reading):
         p.position, p.position_epoch = record.offset + 1, p.records_epoch
         self._opened(p, [record], epoch)
         self._run, self._polled, self._last_base = p.open.runs[-1], None, record.offset
-        self._looped = record if self._has_acked and self._run.base == record.offset else None
+        reusable = self._has_acked and self._run.base == record.offset >= p.truncated_end
+        self._looped = record if reusable else None
         if self._interceptors:
             notify_received(self._interceptors, record, self._group)
         return record
@@ -135,6 +144,8 @@ class Acking(Reading):
     def _opened(self, p: Partition, records: list[Record], epoch_before: int) -> None:
         if self._acks:  # they are for an earlier delivery
             self._apply_acks()
+        if records[0].offset < p.truncated_end:
+            p.replacements |= {r.offset: hash(r) for r in records if r.offset < p.truncated_end}
         # Reads in the same turn have the same time, so that their runs can be merged.
         epoch = epoch_before if epoch_before == p.position_epoch else -1
         p.open.add(records, epoch, self._turn_ends)
@@ -150,6 +161,7 @@ class Acking(Reading):
     async def _next(self, yielding: bool = True) -> Partition | None:
         self._apply_acks()
         p, self._at_hand, self._polled, self._looped = self._at_hand, None, None, None
+        self._loop_exited = False
         if self._manual:
             if error := self._overdue():
                 raise error
@@ -198,6 +210,15 @@ class Acking(Reading):
         self._apply_acks()
         if self._at_hand and self._polled is None:
             self._give_back(self._at_hand, self._last_base)
+
+    def _start_loop(self) -> None:
+        self._give_back_loop_message()
+        self._loops += 1
+
+    def _exit_loop(self, number: int) -> None:
+        """Note that a loop has exited. A finalizer calls this, on any thread."""
+        if number == self._loops and self._polled is None:
+            self._loop_exited, self._looped = True, None
 
     def _rewind(self) -> None:
         self._apply_acks()

@@ -118,7 +118,7 @@ class Committing(Acking):
         self._apply_acks()
         await super()._continue_at(p, offset)
         stores_start = self._stores_start and self._fetcher.start_at != "earliest"
-        if (self._group_commits or stores_start) and not (p.open or p.needs_commit_call):
+        if (self._group_commits or stores_start) and not (p.open or p.collected):
             committing = shared(follow_redirects(partial(self._commit, p, offset)))
             with contextlib.suppress(Error):  # a restart then reports the gap again
                 await within(self._rebalance_timeout / 4, asyncio.shield(committing))
@@ -137,24 +137,19 @@ class Committing(Acking):
         return pending
 
     async def _commit_all(
-        self, partitions: list[Partition], *, deferrable: bool = False, explicit: bool = False
+        self, partitions: list[Partition], *, deferrable: bool = False
     ) -> list[BaseException]:
-        commit = partial(self._commit, deferrable=deferrable, explicit=explicit)
+        commit = partial(self._commit, deferrable=deferrable)
         commits = (follow_redirects(partial(commit, p)) for p in partitions)
         return [error for error in await asyncio.gather(*commits, return_exceptions=True) if error]
 
     async def _commit(
-        self,
-        p: Partition,
-        start: int | None = None,
-        *,
-        deferrable: bool = False,
-        explicit: bool = False,
+        self, p: Partition, start: int | None = None, *, deferrable: bool = False
     ) -> None:
         """Commit the processed offset, or else the offset where reading starts."""
         offset, epoch = (p.processed, p.processed_epoch) if start is None else (start, -1)
-        if start is None and p.needs_commit_call and not explicit:
-            return
+        if start is None and (collected := p.collected.first(p.committed)):
+            offset, epoch = min((offset, epoch), collected)
         if not p.located or offset <= p.committed or (p.acks.blocked and start != p.start):
             return
         item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, epoch, "")

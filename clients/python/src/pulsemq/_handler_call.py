@@ -30,6 +30,8 @@ class _Coroutines:
 
     unstarted: set[Outcome] = field(default_factory=set)
     failed: list[asyncio.Task[Any]] = field(default_factory=list)  # tasks that ran only a send
+    # These failed after the handler's return. An unawaited gather would retrieve their errors.
+    late: set[asyncio.Task[Any]] = field(default_factory=set)
 
     def failure(self) -> Exception | None:
         if self.unstarted:
@@ -38,7 +40,7 @@ class _Coroutines:
             if task.cancelled():
                 return Error("a send that the handler had started was canceled")
             unretrieved = getattr(task, "_log_traceback", True)  # there is no public way to ask
-            if unretrieved and isinstance(error := task.exception(), Exception):
+            if (unretrieved or task in self.late) and isinstance(error := task.exception(), Exception):
                 return error
         return None
 
@@ -88,6 +90,8 @@ class HandlerCall:
                 is_task = task and getattr(task.get_coro(), "cr_code", None) is code
                 if task and is_task and (self.returned or isinstance(e, Exception)):
                     coroutines.failed.append(task)
+                    if self.returned:
+                        coroutines.late.add(task)
                 raise
             finally:
                 placeholder.set(_ONE, _ENDED)

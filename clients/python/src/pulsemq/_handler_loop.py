@@ -228,8 +228,7 @@ class HandlerLoop:
         elif not (p.acks.rewind and p.awaits_retry()):  # else its transaction has aborted
             if self._consumer._manual:
                 self._consumer._apply_acks()
-                unacked = p.open.first(call.offsets.start)
-                p.needs_commit_call |= unacked is not None and unacked[0] in call.offsets
+                p.collected.copy(p.open, call.offsets.start, call.offsets.stop)
             p.open.close(call.offsets.start, call.offsets.stop)
 
 

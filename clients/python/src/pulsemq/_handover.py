@@ -107,6 +107,14 @@ class HandingOver(Committing):
                 self._give_back(call.partition, call.offsets.start)
         self._asked.notify()
 
+    async def _continue_at(self, p: Partition, offset: int) -> None:
+        for call in self._sending:  # a truncation gives their offsets to other messages
+            if call.partition is p and call.offsets.stop > offset:
+                call.offsets = range(call.offsets.start, offset)
+                if not call.offsets:
+                    call.moves = -1
+        await super()._continue_at(p, offset)
+
     async def _revoke(self, gone: list[Partition]) -> None:
         self._revoking, token = True, revoking_consumer.set(self)
         try:

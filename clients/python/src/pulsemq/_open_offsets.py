@@ -8,6 +8,9 @@ from pulsemq.record import Record
 
 END = 1 << 63  # after every offset
 
+# Beyond this many runs, copy joins them. They then also cover offsets that no ack will close.
+_COPIED_RUNS_MAX = 10_000
+
 _next_of = attrgetter("next")
 
 
@@ -61,6 +64,23 @@ class OpenOffsets:
         if offset not in self:
             index = bisect_right(self.runs, offset, key=_next_of)
             self.runs.insert(index, Run(offset, offset + 1, -1, opened))
+
+    def copy(self, source: OpenOffsets, base: int, end: int) -> None:
+        """Open the messages at the offsets [base, end) that are open in source."""
+        runs, others = self.runs, source.runs
+        for i in range(bisect_right(others, base, key=_next_of), len(others)):
+            if (other := others[i]).base >= end:
+                break
+            run = Run(max(other.base, base), min(other.next, end), other.epoch, 0)
+            self.close(run.base, run.next)
+            index = bisect_right(runs, run.base, key=_next_of)
+            if index and (
+                (runs[index - 1].next, runs[index - 1].epoch) == (run.base, run.epoch)
+                or len(runs) >= _COPIED_RUNS_MAX
+            ):
+                runs[index - 1].next = run.next
+            else:
+                runs.insert(index, run)
 
     def close(self, base: int, end: int) -> None:
         """Close the open messages at the offsets [base, end)."""

@@ -58,7 +58,10 @@ class Partition:
     paused: bool = False
     held: bool = False  # by the group, which is about to read it or to give it up
     surrendered: bool = False  # it was lost, or a revoke callback may have discarded its records
-    needs_commit_call: bool = False  # in manual mode, a handler may only have collected its records
+    # In manual mode, the messages whose handler returned without an ack. They wait for a commit().
+    collected: OpenOffsets = field(default_factory=OpenOffsets)
+    truncated_end: int = 0  # a truncation has removed open messages before this offset
+    replacements: dict[int, int] = field(default_factory=dict)  # hashes of the messages now there
     moves: int = 0  # how often the position was set
     refetches: int = 0
     recovery: Recovery = field(init=False)  # of its task

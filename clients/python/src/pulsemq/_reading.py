@@ -2,8 +2,9 @@
 
 import asyncio
 from collections import deque
+from collections.abc import AsyncIterator
 from time import monotonic
-from typing import Any, Self
+from typing import Any
 
 from pulsemq._arguments import to_int
 from pulsemq._cluster import Cluster
@@ -64,7 +65,7 @@ class Reading(Closing):
         p.located = True
         self._touched.add(p)
 
-    def __aiter__(self) -> Self:
+    def __aiter__(self) -> AsyncIterator[Record]:
         return self
 
     async def __anext__(self) -> Record:
@@ -226,7 +227,12 @@ class Reading(Closing):
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Move past a gap or back to a truncation, just before the application learns of it."""
         p.position, p.position_epoch, p.gap = offset, -1, range(0)
+        if p.open.first(offset):
+            p.truncated_end = max(p.truncated_end, p.open.runs[-1].next)
+        if p.collected.first(offset):
+            p.truncated_end = max(p.truncated_end, p.collected.runs[-1].next)
         p.open.close(offset, END)
+        p.collected.close(offset, END)
         p.committed = min(p.committed, offset)
         p.acks.began = min(p.acks.began, offset)
         p.acks.acked = min(p.acks.acked, offset)
@@ -252,10 +258,13 @@ class Reading(Closing):
 
         Nothing that was read from the old place is returned after it. What a group has committed
         does not go back. A group no longer waits for the acks of the partition's messages.
+        Raises Unfinished if an open transaction has acked a message after an unacked one.
         """
         if not 0 <= offset < 1 << 63:
             raise ValueError(f"offset is {offset}; it must be between 0 and 2**63-1")
         p = await self._partition(topic, partition)
+        if p.acks.open:  # the transaction can't check this after the seek
+            await p.acks.open.require_finished()
         self._fetcher.stop(p)
         if self._group is None and (known := self._cluster.topics.get(topic)):
             p.place = p.place._replace(topic_id=known.id)  # it may have stopped at a namesake

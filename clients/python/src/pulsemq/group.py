@@ -1,12 +1,13 @@
 """Consumer groups, which divide partitions among their members and store committed offsets."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from time import monotonic
-from typing import Self, Unpack
+from typing import Unpack
 
 from pulsemq._arguments import reject_generator, to_int
 from pulsemq._cluster import Cluster
+from pulsemq._group_loop import AsyncLoop
 from pulsemq._handler_call import current_call
 from pulsemq._handler_loop import Call, HandlerLoop
 from pulsemq._handover import HandingOver, revoking_consumer
@@ -95,10 +96,10 @@ class GroupConsumer(HandingOver):
             self._member.start(self._fetcher.start_at)
             self._committer = supervise(self._commit_often(), self._member.fail)
 
-    def __aiter__(self) -> Self:
+    def __aiter__(self) -> AsyncIterator[Record]:
         """Start a loop. If the previous loop exited early, its unacked message is redelivered."""
-        self._give_back_loop_message()
-        return self
+        self._start_loop()
+        return AsyncLoop(self)
 
     async def handle(self, handler: Callable[[Record], object]) -> None:
         """Call a handler for each message, until the consumer is closed.
@@ -205,8 +206,8 @@ class GroupConsumer(HandingOver):
     async def commit(self) -> None:
         """Ack the messages of the last read, commit, and wait until the commit is durable.
 
-        Raises Unfinished if a message of an earlier read is unacked. It never acks a handler's
-        message, or the last read if on_revoked is the caller.
+        Raises Unfinished if a message of an earlier read, or of a loop that has exited, is unacked.
+        It never acks a handler's message, or the last read if on_revoked is the caller.
         It also stores the start position of partitions that have returned no message yet.
         This fails for a partition whose transaction is open, or has aborted since the last poll.
         After close, it raises STALE_EPOCH if another member has taken over, or if on_revoked
@@ -224,8 +225,9 @@ class GroupConsumer(HandingOver):
         pending = list(dict.fromkeys(self._uncommitted() + [q for q in late if not q.surrendered]))
         blocked = [key_of(q) for q in pending if q.acks.blocked]
         for q in pending:
-            q.needs_commit_call &= q.acks.blocked
-        for error in await self._commit_all(pending, explicit=True):
+            if not q.acks.blocked:
+                q.collected.runs.clear()
+        for error in await self._commit_all(pending):
             raise error
         for topic, number in blocked:
             raise Refused.of(
@@ -248,6 +250,9 @@ class GroupConsumer(HandingOver):
         elif p and p is self._abandoned and (self._revoking or p.surrendered):
             discarded, p = p.uncommitted_before(p.position), None
         elif p and not p.acks.blocked:
+            if self._loop_exited and p.open.first(self._last_base):
+                others = [q for q in self._with_open_messages() if q is not p]
+                raise self._unfinished([p, *others], "before its loop exited")
             p.open.close(self._last_base, END)
             self._looped = None
             self._asked.notify()

@@ -22,6 +22,7 @@ from typing import Any, Concatenate, Self, Unpack, overload
 import pulsemq
 from pulsemq._arguments import reject_generator, require_producer_topic
 from pulsemq._blocking_token import BlockingToken
+from pulsemq._group_loop import BlockingLoop
 from pulsemq._handler_threads import HandlerFailed, HandlerThreads
 from pulsemq._loop import Loop
 from pulsemq._reading import Reading
@@ -301,8 +302,8 @@ class GroupConsumer(Consumer):
         self._member = consumer
 
     def __iter__(self) -> Iterator[Record]:
-        self._loop.call(self._member.__aiter__)
-        return iter(self.__next__, None)  # iter() of this begins no further loop
+        self._loop.call(self._member._start_loop)
+        return BlockingLoop(self._member, self.__next__)
 
     def ack(self, records: Record | Iterable[Record]) -> None:
         """Mark messages as processed, as pulsemq.GroupConsumer.ack does. Any thread may call it."""
