@@ -29,7 +29,7 @@ class Acking(Reading):
     """
 
     # A loop uses these for each message. Slots are faster than a dictionary of this size.
-    __slots__ = ("_acks", "_looped", "_run", "_wake")
+    __slots__ = ("_acked", "_acks", "_looped", "_run", "_wake")
 
     def __init__(self, cluster: Cluster, group: str, options: ConsumerOptions) -> None:
         super().__init__(cluster, group, options)
@@ -44,6 +44,7 @@ class Acking(Reading):
         self._polled: list[Record] | None = None  # its messages, if it was a poll
         # If it was a loop's, its message and that message's run, which the next one can reuse.
         self._looped: Record | None = None
+        self._acked: Record | None = None  # its ack skips the queue, which is slower
         self._run = Run(0, 0, -1, 0)
         self._loops = 0  # how many have started
         self._loop_exited = False  # since the last read
@@ -55,6 +56,9 @@ class Acking(Reading):
         first unacked message. An ack does nothing if the message was already acked, or if its
         partition has since been revoked or rewound.
         """
+        if records is self._looped and records is not None:
+            self._acked = records
+            return
         if type(records) is Record:
             self._acks.append(records)
         else:
@@ -74,10 +78,13 @@ class Acking(Reading):
         self._has_acked = True
 
     def _apply_acks(self) -> None:
-        if not (queued := self._acks):
+        if not (queued := self._acks) and self._acked is None:
             return
         self._begin_acking()
         self._looped = None
+        if acked := self._acked:
+            self._acked = None
+            self._close_messages(acked, acked)
         acks = [queued.popleft() for _ in range(len(queued))]
         for ack in [self._polled] if self._polled and acks == self._polled else acks:
             if not isinstance(ack, list):
@@ -102,6 +109,7 @@ class Acking(Reading):
     def _watch_acks(self) -> None:
         """Apply the acks so far, and make the next one notify _asked."""
         self._wake = partial(asyncio.get_running_loop().call_soon_threadsafe, self._asked.notify)
+        self._looped = None
         self._apply_acks()
 
     def _last_read_is_open(self) -> bool:
@@ -109,17 +117,16 @@ class Acking(Reading):
 
     async def __anext__(self) -> Record:
         """Wait for the next message. Raises Unfinished if the previous one was not acked."""
-        p, acks = self._at_hand, self._acks
+        p = self._at_hand
         if not (
-            acks
-            and acks[0] is self._looped
-            and p
+            self._acked is self._looped is not None
+            and p is not None
             and p.records
             and not p.paused
             and monotonic() < self._turn_ends
         ):
             return await self._read_one()
-        acks.popleft()
+        self._acked = None
         self._looped = record = p.records.pop()
         run = self._run
         run.base = offset = record.offset
@@ -142,7 +149,7 @@ class Acking(Reading):
         return record
 
     def _opened(self, p: Partition, records: list[Record], epoch_before: int) -> None:
-        if self._acks:  # they are for an earlier delivery
+        if self._acks or self._acked:  # they are for an earlier delivery
             self._apply_acks()
         if records[0].offset < p.truncated_end:
             p.replacements |= {r.offset: hash(r) for r in records if r.offset < p.truncated_end}

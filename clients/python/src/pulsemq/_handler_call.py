@@ -40,7 +40,9 @@ class _Coroutines:
             if task.cancelled():
                 return Error("a send that the handler had started was canceled")
             unretrieved = getattr(task, "_log_traceback", True)  # there is no public way to ask
-            if (unretrieved or task in self.late) and isinstance(error := task.exception(), Exception):
+            if (unretrieved or task in self.late) and isinstance(
+                error := task.exception(), Exception
+            ):
                 return error
         return None
 
@@ -163,14 +165,20 @@ def part_of_call[**P, T](
 
 
 class SendingCalls[C: HandlerCall]:
-    """Waits for the sends of calls that have returned. It needs one task for each stored batch."""
+    """Waits for the sends of calls that have returned. It needs one task for each stored batch.
 
-    def __init__(self, ended: Callable[[C, Exception | None], None]) -> None:
+    The calls of a stored batch end together. A call that has failed ends alone.
+    """
+
+    def __init__(self, ended: Callable[[list[C], Exception | None], None]) -> None:
         self._ended = ended
         self._waiting: dict[Outcome, list[C]] = {}
 
     def add(self, call: C) -> None:
-        if outcome := call.pending():
+        sends = call.sends
+        if sends and len(sends) == 1 and (calls := self._waiting.get(sends[0][0])):
+            calls.append(call)
+        elif outcome := call.pending():
             if outcome not in self._waiting:
                 self._waiting[outcome] = []
                 spawn(self._wait(outcome, len(outcome._parts)))
@@ -178,15 +186,23 @@ class SendingCalls[C: HandlerCall]:
         elif call.in_doubt():
             spawn(self._decide(call))
         else:
-            self._ended(call, None)
+            self._ended([call], None)
 
     async def _wait(self, outcome: Outcome, parts: int) -> None:
         if outcome.loop is asyncio.get_running_loop():
             await outcome.changed.until(lambda: len(outcome._parts) > parts)
         else:
             await asyncio.sleep(_POLL_SECONDS)
+        stored = outcome._parts and not (outcome.split or outcome.has_errors)
+        succeeded = []
         for call in self._waiting.pop(outcome):
-            self.add(call)
+            sends = call.sends if stored and not call._coroutines else None
+            if sends and len(sends) == 1 and sends[0][0] is outcome:
+                succeeded.append(call)
+            else:
+                self.add(call)
+        if succeeded:
+            self._ended(succeeded, None)
 
     async def _decide(self, call: C) -> None:
         # New tasks start first, and the tasks and callbacks that wait for an error receive it.
@@ -196,4 +212,4 @@ class SendingCalls[C: HandlerCall]:
         if call.pending():
             self.add(call)
         else:
-            self._ended(call, call.failure())
+            self._ended([call], call.failure())

@@ -7,6 +7,7 @@ import inspect
 from collections.abc import Callable
 from dataclasses import dataclass
 from time import monotonic
+from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
 from pulsemq._arguments import require_finished
@@ -109,8 +110,25 @@ class HandlerLoop:
         try:
             while not self.stopping and (p := await self._read(task)):
                 await self._call(p, task)
+                while self._can_continue(p):  # this is much cheaper than a read
+                    self._consumer._touched.add(p)
+                    await self._call(p, task)
         except Exception as e:
             self._stop(e)
+
+    def _can_continue(self, p: Partition) -> bool:
+        """Return whether a read would return the same partition at once."""
+        consumer, now = self._consumer, monotonic()
+        if self.stopping or consumer._closed or consumer._errors or consumer._rewinding:
+            return False
+        return (
+            len(p.records) > 0
+            and consumer._failure is None
+            and now < consumer._turn_ends
+            and now < consumer._member.expires_at
+            and len(consumer._sending) < _SENDING_MAX
+            and consumer._prefetched.current() is p
+        )
 
     async def _read(self, task: asyncio.Task[Any]) -> Partition | None:
         """Wait for a partition that has records and no call. Return None after a close."""
@@ -148,7 +166,8 @@ class HandlerLoop:
         try:
             for record in records if consumer._interceptors else ():
                 notify_received(consumer._interceptors, record, consumer._group)
-            if inspect.isawaitable(outcome := self._handler(records)):
+            outcome = self._handler(records)
+            if type(outcome) is CoroutineType or inspect.isawaitable(outcome):
                 outcome = await outcome
             if outcome is not None:
                 require_finished(outcome)
@@ -199,7 +218,7 @@ class HandlerLoop:
             consumer._sending.add(call)
             self._sends.add(call)
         else:
-            self._settle(call, succeeded)
+            self._settle(call, call.offsets.stop, succeeded)
             if call.sends and not call.canceled:  # handle raises the handler's own error
                 call.forget_sends()
         if p.acks.rewind:
@@ -207,18 +226,33 @@ class HandlerLoop:
         consumer._asked.notify()
         consumer._fetcher.arrived.notify()  # an idle task may now read this partition
 
-    def _sends_ended(self, call: Call, failure: Exception | None) -> None:
+    def _sends_ended(self, calls: list[Call], failure: Exception | None) -> None:
         consumer = self._consumer
-        if call not in consumer._sending:  # a handover has stopped waiting for it
-            return
-        consumer._sending.remove(call)
-        if failure is not None:
-            call.forget_sends()
-            self._stop(failure)
-        self._settle(call, failure is None)
+        first, end = None, 0  # consecutive calls are settled together
+        for call in calls:
+            if call not in consumer._sending:  # a handover has stopped waiting for it
+                continue
+            consumer._sending.remove(call)
+            if failure is not None:
+                call.forget_sends()
+                self._stop(failure)
+            if not (
+                first
+                and call.offsets.start == end
+                and call.partition is first.partition
+                and call.moves == first.moves
+                and not call.partition.acks.rewind
+            ):
+                if first:
+                    self._settle(first, end, failure is None)
+                first = call
+            end = call.offsets.stop
+        if first:
+            self._settle(first, end, failure is None)
         consumer._asked.notify()
 
-    def _settle(self, call: Call, succeeded: bool) -> None:
+    def _settle(self, call: Call, end: int, succeeded: bool) -> None:
+        """Close or give back the messages from a call's first offset up to end."""
         p = call.partition
         if p.moves != call.moves:
             return
@@ -228,8 +262,8 @@ class HandlerLoop:
         elif not (p.acks.rewind and p.awaits_retry()):  # else its transaction has aborted
             if self._consumer._manual:
                 self._consumer._apply_acks()
-                p.collected.copy(p.open, call.offsets.start, call.offsets.stop)
-            p.open.close(call.offsets.start, call.offsets.stop)
+                p.collected.copy(p.open, call.offsets.start, end)
+            p.open.close(call.offsets.start, end)
 
 
 def _needs_decision(e: Error) -> bool:

@@ -31,14 +31,14 @@ class JobSends:
     async def wait(self) -> None:
         await self._worker._idle.until(lambda: not self._calls)
 
-    def _ended(self, call: HandlerCall, failure: Exception | None) -> None:
-        worker, jobs = self._worker, self._calls.pop(call, [])
+    def _ended(self, calls: list[HandlerCall], failure: Exception | None) -> None:
+        worker, jobs = self._worker, [job for call in calls for job in self._calls.pop(call, ())]
         self.jobs -= len(jobs)
         if failure is None:
             worker._ack(jobs)
         elif jobs:
             log.warning("a send of the handler of group %r failed: %s", worker._group, failure)
-            self.forget(call, jobs)
+            self.forget(calls[0], jobs)
             for job in jobs:
                 job._settle(Settlement.NACK, worker._report, 0, reason_for(failure))
         if worker._ending and not self._calls:

@@ -50,11 +50,8 @@ class OpenOffsets:
 
     def append(self, base: int, end: int, epoch: int, opened: float) -> None:
         runs = self.runs
-        if (
-            runs
-            and (last := runs[-1]).next == base
-            and (last.epoch, last.opened) == (epoch, opened)
-        ):
+        last = runs[-1] if runs else None
+        if last is not None and last.next == base and last.epoch == epoch and last.opened == opened:
             last.next = end
         else:
             runs.append(Run(base, end, epoch, opened))
