@@ -89,8 +89,9 @@ def test_record_is_redelivered_after_a_break_from_the_loop(broker: Broker) -> No
                     break
                 assert record.offset == first
                 group.ack(record)
-        group.commit()
-        assert [r.offset for r in islice(group, 1)] == [3]
+        with pytest.raises(pulsemq.Unfinished, match="offset 2"):
+            group.commit()
+        assert [r.offset for r in islice(group, 1)] == [2]
 
 
 def test_poll_without_waiting(shared_broker: Broker, topic: str) -> None:
