@@ -101,6 +101,7 @@ public sealed record GroupOptions : ConsumerOptions
     /// <summary>
     /// Gets whether each message must be acked before the next read. The default is true. False selects
     /// manual mode, in which many messages can be unacked at once. Acks are committed in both modes.
+    /// In manual mode, a handler's messages are committed only after an ack or <c>CommitAsync</c>.
     /// </summary>
     public bool AutoMark { get; init; } = true;
 

@@ -129,7 +129,7 @@ public sealed class GroupConsumer : IGroupConsumer
     }
 
     /// <inheritdoc/>
-    public void Ack(ConsumerRecord record) => Ack(record, skipAborted: false);
+    public void Ack(ConsumerRecord record) => Ack(record, mark: false);
 
     /// <inheritdoc/>
     public void Ack(IEnumerable<ConsumerRecord> records)
@@ -148,7 +148,7 @@ public sealed class GroupConsumer : IGroupConsumer
     }
 
     /// <inheritdoc/>
-    public void MarkProcessed(ConsumerRecord record) => Ack(record, skipAborted: true);
+    public void MarkProcessed(ConsumerRecord record) => Ack(record, mark: true);
 
     /// <inheritdoc/>
     public async Task CommitAsync(CancellationToken cancel = default)
@@ -217,12 +217,12 @@ public sealed class GroupConsumer : IGroupConsumer
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    private void Ack(ConsumerRecord record, bool skipAborted)
+    private void Ack(ConsumerRecord record, bool mark)
     {
         lock (cluster.Loop.Gate)
         {
             handout.Activity.Touch();
-            handout.Ack(record, 1, skipAborted);
+            handout.Ack(record, 1, mark);
         }
     }
 

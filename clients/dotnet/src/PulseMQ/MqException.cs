@@ -37,7 +37,10 @@ public enum ErrorKind
     /// <summary>A transaction may or may not have committed.</summary>
     OutcomeUnknown,
 
-    /// <summary>A flush or close found failed sends whose errors nobody has received.</summary>
+    /// <summary>
+    /// A flush or close found failed sends whose errors nobody has received, or a send of a group's
+    /// handler was canceled.
+    /// </summary>
     SendsFailed,
 
     /// <summary>

@@ -102,14 +102,62 @@ internal static class AckTests
         Assert.Equal(1, (await group.FirstAsync()).Offset);
     });
 
+    public static Task InManualModeAHandlersSuccessCommitsNothing() => With(1, 3, async test =>
+    {
+        var group = test.Join(new() { AutoMark = false, CommitInterval = TimeSpan.FromMilliseconds(10) });
+        await Collect(group, 3);
+        await group.CloseAsync(Assert.Patience);
+        Assert.Equal(0, await test.Committed());
+        await group.CommitAsync();
+        Assert.Equal(3, await test.Committed());
+    });
+
+    public static Task InManualModeAcksCommitCollectedMessages() => With(1, 5, async test =>
+    {
+        var group = test.Join(new() { AutoMark = false });
+        var records = await Collect(group, 5);
+        group.Ack([records[0], records[2]]);
+        await group.CommitMarkedAsync();
+        Assert.Equal(1, await test.Committed());
+        group.MarkProcessed(records[3]);
+        await group.CloseAsync(Assert.Patience);
+        Assert.Equal(4, await test.Committed());
+    });
+
+    public static Task ASeekKeepsAnEarlierCallWhoseSendFails() => With(1, 2, async test =>
+    {
+        using var silent = new FakeCluster();
+        var other = new MqClient(silent.Address(1), new() { OnWarning = (_, _) => { } });
+        var (group, producer) = (test.Join(), other.CreateProducer());
+        var handling = await RetryAfterASend(group, producer);
+        await group.CommitMarkedAsync();
+        Assert.Equal(0, await test.Committed());
+        await Task.WhenAny(other.CloseAsync(TimeSpan.Zero));
+        await group.CloseAsync(Assert.Patience);
+        await Task.WhenAny(handling);
+        Assert.Equal(0, await test.Committed());
+    });
+
+    public static Task ASeekKeepsAnEarlierCallWhoseSendSucceeds() => With(1, 2, async test =>
+    {
+        await test.Client.Admin.CreateTopicAsync(new("out", 1));
+        var (group, producer) = (test.Join(), test.Client.CreateProducer(new() { Linger = TimeSpan.FromSeconds(20) }));
+        var handling = await RetryAfterASend(group, producer);
+        await producer.FlushAsync();
+        await group.CloseAsync(Assert.Patience);
+        await handling;
+        Assert.Equal(2, await test.Committed());
+    });
+
     public static Task ACanceledSendFailsItsHandler() => With(1, 1, async test =>
     {
         var (group, producer) = (test.Join(), test.Client.CreateProducer());
-        await Assert.Fails<OperationCanceledException>(group.HandleAsync((record, cancel) =>
+        var error = await Assert.Fails<MqException>(group.HandleAsync((record, cancel) =>
         {
             _ = producer.SendAsync("t", "never", cancel: new(canceled: true));
             return Task.CompletedTask;
         }));
+        Assert.True(error is { Kind: ErrorKind.SendsFailed, Temporary: false }, $"got {error}");
         await group.CloseAsync(Assert.Patience);
         Assert.Equal(0, await test.Committed());
     });
@@ -193,5 +241,50 @@ internal static class AckTests
         var error = await Assert.Fails<MqException>(read);
         Assert.True(error is { Kind: ErrorKind.Unfinished, Retriable: false, Temporary: false }, $"got {error}");
         return error;
+    }
+
+    /// <summary>Starts a handler that only collects, and waits until it has a number of records.</summary>
+    private static async Task<List<ConsumerRecord>> Collect(GroupConsumer group, int count)
+    {
+        List<ConsumerRecord> records = [];
+        var complete = Gate();
+        var handling = group.HandleAsync((record, _) =>
+        {
+            records.Add(record);
+            if (records.Count == count)
+            {
+                complete.SetResult();
+            }
+
+            return Task.CompletedTask;
+        });
+        await await Task.WhenAny(complete.Task, handling);
+        return records;
+    }
+
+    /// <summary>
+    /// Starts a handler that sends for offset 0, and seeks to retry offset 1. Returns the handler's
+    /// loop once the retry has started.
+    /// </summary>
+    private static async Task<Task> RetryAfterASend(GroupConsumer group, Producer producer)
+    {
+        var (calls, retried) = (0, Gate());
+        var handling = group.HandleAsync(async (record, cancel) =>
+        {
+            switch (calls++)
+            {
+                case 0:
+                    _ = producer.SendAsync("out", "first", cancel: cancel);
+                    break;
+                case 1:
+                    await group.SeekAsync(record.Partition, Position.At(record.Offset), cancel);
+                    break;
+                default:
+                    retried.SetResult();
+                    break;
+            }
+        });
+        await await Task.WhenAny(retried.Task, handling);
+        return handling;
     }
 }

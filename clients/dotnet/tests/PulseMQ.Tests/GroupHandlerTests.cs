@@ -167,13 +167,13 @@ internal static class GroupHandlerTests
         Assert.Equal(2, await test.Committed());
     });
 
-    public static Task AHandlerFinishesItsMessageInManualModeToo() => With(1, 3, async test =>
+    public static Task InManualModeACommitCoversTheSuccessfulCalls() => With(1, 3, async test =>
     {
         var group = test.Join(Two with { AutoMark = false });
         await Assert.Fails<IOException>(group.HandleAsync(
             (record, _) => record.Offset == 2 ? throw new IOException() : Task.CompletedTask));
         await group.CommitMarkedAsync();
-        Assert.Equal(2, await test.Committed());
+        Assert.Equal(0, await test.Committed());
         await group.CommitAsync();
         Assert.Equal(2, await test.Committed());
     });

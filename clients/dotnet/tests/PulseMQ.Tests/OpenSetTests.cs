@@ -28,8 +28,27 @@ internal static class OpenSetTests
             Assert.True(set.Find(from)?.Epoch == (model.Contains(from) ? from / 20 : null), "wrong epoch");
             Assert.True(set.HasBelow(from) == model.Any(n => n < from), "wrong HasBelow");
             Assert.True(set.HasFrom(from) == model.Any(n => n >= from), "wrong HasFrom");
+            Assert.True(set.FirstFrom(from)?.Offset == model.Cast<long?>().FirstOrDefault(n => n >= from), "wrong FirstFrom");
         }
     }
+
+    // Shifting the list for each ack would move terabytes, and exceed the runner's timeout.
+    public static Task AcksInOrderTakeLinearTimeWithGaps() => Task.Run(() =>
+    {
+        const int End = 2_000_000;
+        var set = new OpenSet();
+        for (var offset = 0; offset < End; offset += 2)
+        {
+            set.Add(new(new(offset), offset + 1, 0, default));
+        }
+
+        for (var offset = 0; offset < End; offset += 2)
+        {
+            Assert.True(set.Remove(offset, offset + 1), "expected an open record");
+        }
+
+        Assert.True(set.IsEmpty, "expected no open record");
+    });
 
     public static void AcksInOrderAllocateNothing()
     {

@@ -9,7 +9,7 @@ namespace PulseMQ.Consuming;
 internal sealed class HandlerCall(OwnedPartition owned, List<ConsumerRecord> records)
 {
     private readonly CancellationTokenSource canceled = new();
-    private readonly int moves = owned.Moves;
+    private int moves = owned.Moves;
 
     public OwnedPartition Owned => owned;
 
@@ -31,6 +31,9 @@ internal sealed class HandlerCall(OwnedPartition owned, List<ConsumerRecord> rec
 
     /// <summary>Whether the call's success would still finish its records.</summary>
     public bool Counts => !IsCanceled && !owned.NeedsRewind && owned.Moves == moves;
+
+    /// <summary>Keeps the call valid after a seek that has left its records open.</summary>
+    public void SurviveSeek() => moves++;
 
     // CancelAsync runs the application's callbacks on another thread.
     public void Cancel() => Loop.Forget(canceled.CancelAsync());

@@ -141,12 +141,22 @@ internal sealed class HandlerLoop(
             handout.AwaitSends(call);
         }
 
-        _ = EndAfterSends(call, sends, stop);
+        _ = EndAfterSends(call, sends, stop, cancel);
     }
 
-    private async Task EndAfterSends(HandlerCall call, HandlerSends sends, CancellationTokenSource stop)
+    private async Task EndAfterSends(
+        HandlerCall call, HandlerSends sends, CancellationTokenSource stop, CancellationToken cancel)
     {
         var error = await sends.Wait(call.Canceled);
+        if (error is OperationCanceledException && !cancel.IsCancellationRequested)
+        {
+            // The application would mistake a cancellation for its own shutdown.
+            error = new MqException(
+                ErrorKind.SendsFailed,
+                $"{call.Owned.Partition} offset {call.FirstOffset} will be redelivered",
+                error);
+        }
+
         if (error is not null)
         {
             sends.MarkReported();

@@ -240,21 +240,23 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
 
     /// <summary>
     /// Finishes consecutive records. An abort has already given its records back, so they are
-    /// finished only if the application wants to skip them.
+    /// finished only by a mark. A mark also lets commits pass the earlier successful handler calls.
     /// </summary>
-    public void Ack(ConsumerRecord first, int count, bool skipAborted = false)
+    public void Ack(ConsumerRecord first, int count, bool mark = false)
     {
         if (offsets.Owned.TryGetValue(first.Partition, out var owned)
-            && (!owned.NeedsRewind || (skipAborted && owned is { Staged: null, MaybeCommitted: null }))
+            && (!owned.NeedsRewind || (mark && owned is { Staged: null, MaybeCommitted: null }))
             && !IsOverdue(first))
         {
+            owned.AllowCommit(mark ? 0 : first.Offset, first.Offset + count);
             Finish(owned, first.Offset, first.Offset + count);
         }
     }
 
     /// <summary>
     /// Acks the last read for a commit, and throws if a record of an earlier read is open. A callback
-    /// acks nothing, because the application may still be processing that read.
+    /// acks nothing, because the application may still be processing that read. The commit also
+    /// covers the handler calls that have succeeded.
     /// </summary>
     public void AckLastRead()
     {
@@ -268,6 +270,8 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         {
             Finish(owned, owned.PolledFrom, long.MaxValue);
         }
+
+        offsets.Active().ForEach(owned => owned.AllowCommit(0, owned.Processed.Offset));
 
         bool HasEarlierRead(OwnedPartition owned) =>
             owned.IsBusy && (!lastPolled.Contains(owned) || owned.Open.HasBelow(owned.PolledFrom));
@@ -422,7 +426,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         }
 
         var owned = offsets.Owned[records[0].Partition];
-        owned.Deliver(records, 0, Deadline.Never);
+        owned.Deliver(records, 0, Deadline.Never, collect: !options.AutoMark);
         var call = owned.Call = new(owned, records);
         Activity.Calls.Add(call);
         return call;

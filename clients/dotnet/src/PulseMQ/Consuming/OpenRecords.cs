@@ -79,12 +79,22 @@ internal sealed class OpenRecords(Fetcher fetcher, GroupOffsets offsets, GroupOp
         Reposition(owned.Partition, to);
     }
 
-    /// <summary>Closes all open records, and overrides any rewind after a transaction.</summary>
+    /// <summary>
+    /// Closes the open records, and overrides any rewind after a transaction. The records of handlers
+    /// that have returned stay open if they are before the new position, because a send may fail them.
+    /// </summary>
     public void Seek(Partition partition, Place to)
     {
         if (offsets.Owned.TryGetValue(partition, out var owned))
         {
-            owned.MoveBack(owned.Open.HasBelow(to.Offset) ? owned.FirstOpen : to);
+            var keepBelow = owned.Call?.FirstOffset ?? (owned.Sending.Count > 0 ? to.Offset : 0);
+            var closeFrom = owned.Open.FirstFrom(keepBelow) is { } open && open.Offset < to.Offset ? open : to;
+            owned.MoveBack(closeFrom);
+            foreach (var call in owned.Sending.Where(each => each.NextOffset <= closeFrom.Offset))
+            {
+                call.SurviveSeek();
+            }
+
             (owned.Staged, owned.NeedsRewind, owned.MaybeCommitted) = (null, false, null);
         }
 

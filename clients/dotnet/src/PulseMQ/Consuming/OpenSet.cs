@@ -21,12 +21,18 @@ internal sealed class OpenSet
 {
     private readonly List<OpenRange> ranges = [];
 
-    public IReadOnlyList<OpenRange> Ranges => ranges;
+    // The ranges before this index were removed. Add reclaims them, so acks in order move nothing.
+    private int removed;
 
-    public bool IsEmpty => ranges.Count == 0;
+    public IEnumerable<OpenRange> Ranges => ranges.Skip(removed);
+
+    /// <summary>The number of ranges.</summary>
+    public int Count => ranges.Count - removed;
+
+    public bool IsEmpty => Count == 0;
 
     /// <summary>The range with the lowest offsets. The set must not be empty.</summary>
-    public OpenRange First => ranges[0];
+    public OpenRange First => ranges[removed];
 
     public bool HasBelow(long offset) => !IsEmpty && First.Start.Offset < offset;
 
@@ -41,11 +47,20 @@ internal sealed class OpenSet
             : null;
     }
 
+    /// <summary>Returns the position of the first record at or after an offset, if there is one.</summary>
+    public Place? FirstFrom(long offset) => HasFrom(offset) ? ranges[Search(offset)].From(offset).Start : null;
+
     /// <summary>Adds records that the set doesn't have.</summary>
     public void Add(OpenRange range)
     {
+        if (removed >= Count)
+        {
+            ranges.RemoveRange(0, removed);
+            removed = 0;
+        }
+
         var i = HasFrom(range.Start.Offset) ? Search(range.Start.Offset) : ranges.Count;
-        if (i > 0
+        if (i > removed
             && ranges[i - 1] is var before
             && (before.Next, before.Epoch, before.Due) == (range.Start.Offset, range.Epoch, range.Due))
         {
@@ -78,6 +93,12 @@ internal sealed class OpenSet
             ranges[--end] = tail.From(next);
         }
 
+        if (first == removed && head.Start.Offset >= from)
+        {
+            removed = end;
+            return true;
+        }
+
         ranges.RemoveRange(first, end - first);
         if (head.Start.Offset < from)
         {
@@ -91,7 +112,7 @@ internal sealed class OpenSet
     private int Search(long offset)
     {
         var all = CollectionsMarshal.AsSpan(ranges);
-        var (low, high) = (0, all.Length);
+        var (low, high) = (removed, all.Length);
         while (low < high)
         {
             var middle = (low + high) / 2;

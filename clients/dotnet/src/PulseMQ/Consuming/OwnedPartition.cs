@@ -3,6 +3,12 @@ namespace PulseMQ.Consuming;
 /// <summary>The progress of a partition that the member has taken over.</summary>
 internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
 {
+    private const int CollectedRangesMax = 1 << 18;
+
+    // In manual mode, the records that a handler was given and the application has not acked or
+    // committed. The handler may be collecting them for a later write, so no commit passes them.
+    private readonly OpenSet collected = new();
+
     // The last range without records that the reader has passed.
     private (long From, Place To) gap;
 
@@ -64,7 +70,10 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
     public Place FirstOpen => Open.IsEmpty ? Given : Open.First.Start;
 
     /// <summary>The position that can be committed outside a transaction.</summary>
-    public Place Committable => Staged is null && MaybeCommitted is null ? Processed : Place.Unknown;
+    public Place Committable =>
+        Staged is not null || MaybeCommitted is not null ? Place.Unknown
+        : collected.HasBelow(Processed.Offset) ? collected.First.Start
+        : Processed;
 
     /// <summary>Whether the partition is in the list of active partitions.</summary>
     public bool Listed { get; set; }
@@ -74,7 +83,7 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
         Open.IsEmpty && Processed.Offset <= Committed && this is { Staged: null, NeedsRewind: false };
 
     /// <summary>Opens the partition's records that start at an index, and returns the index after them.</summary>
-    public int Deliver(List<ConsumerRecord> records, int index, Deadline due)
+    public int Deliver(List<ConsumerRecord> records, int index, Deadline due, bool collect = false)
     {
         if (records[index].Offset < Given.Offset)
         {
@@ -86,7 +95,13 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
         {
             var (first, count) = (records[index], RunLength(records, index));
             var start = Given.Offset == first.Offset ? Given : new(first.Offset);
-            Open.Add(new(start, first.Offset + count, first.LeaderEpoch, due));
+            var range = new OpenRange(start, first.Offset + count, first.LeaderEpoch, due);
+            Open.Add(range);
+            if (collect)
+            {
+                Collect(range);
+            }
+
             Given = new(first.Offset + count, first.LeaderEpoch);
             index += count;
         }
@@ -118,6 +133,9 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
         }
     }
 
+    /// <summary>Lets commits pass a handler's records from one offset up to another.</summary>
+    public void AllowCommit(long from, long next) => collected.Remove(from, next);
+
     /// <summary>Moves Processed to the first record that is open or in an open transaction.</summary>
     public void Advance()
     {
@@ -147,6 +165,7 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
         }
 
         Open.Remove(to.Offset);
+        collected.Remove(to.Offset);
         Given = to.Offset < Given.Offset ? to : Given;
         Processed = to.Offset < Processed.Offset ? to : Processed;
         Moves++;
@@ -178,7 +197,26 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
     }
 
     /// <summary>Records a successful commit.</summary>
-    public void Confirm(Place place) => (TimedOut, Committed) = (-1, Math.Max(Committed, place.Offset));
+    public void Confirm(Place place)
+    {
+        (TimedOut, Committed) = (-1, Math.Max(Committed, place.Offset));
+        AllowCommit(0, place.Offset);
+    }
+
+    /// <summary>
+    /// Merges a full set into one range, which bounds the memory of a handler that never commits.
+    /// Acks don't cover the gaps in that range, so only a commit call or a mark gets past them.
+    /// </summary>
+    private void Collect(OpenRange range)
+    {
+        if (collected.Count >= CollectedRangesMax)
+        {
+            range = range with { Start = collected.First.Start, Epoch = Cluster.NoEpoch };
+            collected.Remove(0);
+        }
+
+        collected.Add(range);
+    }
 
     private Place PastGap(Place place) =>
         place.Offset >= gap.From && place.Offset < gap.To.Offset ? gap.To : place;

@@ -73,7 +73,7 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
 
     /// <summary>
     /// Acks one message, even if its transaction has aborted. Call it before the next poll to skip
-    /// such a message.
+    /// such a message. In manual mode, it also covers the partition's earlier successful handler calls.
     /// </summary>
     void MarkProcessed(ConsumerRecord record);
 
