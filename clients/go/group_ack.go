@@ -48,12 +48,14 @@ func (g *GroupConsumer) partOf(r *Record) *groupPart {
 }
 
 // finish closes the open messages in [base, next) of a partition, which may be nil. A partition that awaits a rewind has
-// already given them back. The caller must hold the lock.
-func (g *GroupConsumer) finish(p *groupPart, base, next int64) {
-	if p != nil && !p.acks.rewind && p.open.remove(base, next) {
-		p.advance()
-		g.atHand.moved.fire()
+// already given them back. It reports whether it closed any. The caller must hold the lock.
+func (g *GroupConsumer) finish(p *groupPart, base, next int64) bool {
+	if p == nil || p.acks.rewind || !p.open.remove(base, next) {
+		return false
 	}
+	p.advance()
+	g.atHand.moved.fire()
+	return true
 }
 
 // isBusy reports whether the application is expected to finish some of the partition's messages.

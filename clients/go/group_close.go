@@ -21,6 +21,7 @@ const closeRetries = 5 * time.Second
 // Close shuts the consumer down gracefully. It waits for running handlers and their sends, or for a Records loop's
 // current message. It then commits the finished messages, and leaves the group so that other consumers take over
 // immediately. Messages that are not acked are redelivered; use [GroupConsumer.Drain] to wait for their acks.
+// In manual mode, Close doesn't commit the messages that a handler has finished without an ack.
 //
 // Close waits until ctx is done, or for [GroupRebalanceTimeout] at most. It then commits and leaves
 // anyway, which can take another second or two. If ctx was canceled, a slow broker gets up to five

@@ -38,7 +38,7 @@ func (g *GroupConsumer) Commit(ctx context.Context) error {
 	}
 	// Collect the offsets without releasing the lock. Otherwise, a partition that is lost in
 	// between would be neither committed nor reported.
-	commits := g.uncommitted(nil)
+	commits := g.uncommitted(nil, true)
 	for key, p := range g.owned {
 		if p.acks.open != nil || p.acks.rewind {
 			failed = append(failed, errBlocked(key))
@@ -101,9 +101,9 @@ func (g *GroupConsumer) ackForCommit(ctx context.Context, r *Record) (commit, er
 		p.advance()
 	}
 	switch {
-	case r.Offset < p.processed:
+	case r.Offset < p.processed && p.collected <= r.Offset+1:
 		return commit{key: key, owner: p.owner, offset: p.processed, epoch: p.epoch}, nil
-	case r.Offset < p.began: // a seek has skipped it
+	case r.Offset < max(p.processed, p.began): // a handler has collected later records, or a seek has skipped it
 		return commit{key: key, owner: p.owner, offset: r.Offset + 1, epoch: r.LeaderEpoch}, nil
 	}
 	return commit{}, errUnacked(key, r.Offset, "before its partition was rewound", adviceGroup)
@@ -218,17 +218,18 @@ func (p *groupPart) finishBelow(at handedOut) {
 // commit commits the processed offsets of the given partitions, or of all if none are given.
 func (g *GroupConsumer) commit(ctx context.Context, keys []partKey) error {
 	g.mu.Lock()
-	commits := g.uncommitted(keys)
+	commits := g.uncommitted(keys, false)
 	g.mu.Unlock()
 	return g.sendCommits(ctx, commits)
 }
 
 // uncommitted returns the commits that the given partitions need, or that all need if none are
-// given. The caller must hold the lock.
-func (g *GroupConsumer) uncommitted(keys []partKey) (commits []commit) {
+// given. explicit is set for the application's own Commit. The caller must hold the lock.
+func (g *GroupConsumer) uncommitted(keys []partKey, explicit bool) (commits []commit) {
 	for key, p := range g.owned {
-		if (keys == nil || slices.Contains(keys, key)) && g.needsCommit(p) {
-			commits = append(commits, commit{key: key, owner: p.owner, offset: p.processed, epoch: p.epoch,
+		at := g.committable(p, explicit)
+		if (keys == nil || slices.Contains(keys, key)) && at.offset >= 0 && at.offset > p.committed && p.acks.open == nil {
+			commits = append(commits, commit{key: key, owner: p.owner, offset: at.offset, epoch: at.epoch,
 				noWait: p.offline && !p.leaving && !p.revoked})
 		}
 	}
@@ -241,13 +242,17 @@ func (g *GroupConsumer) uncommitted(keys []partKey) (commits []commit) {
 	return commits
 }
 
-// needsCommit reports whether a partition has an offset to commit. In manual mode, a consumer that only looks at the
-// earliest records leaves no offset. The caller must hold the lock.
-func (g *GroupConsumer) needsCommit(p *groupPart) bool {
-	if g.config.isManual() && p.processed == p.began && !p.sought && !p.storesStart && g.atHand.commits == 0 {
-		return false
+// committable returns the position that a commit of a partition may store. Its offset is -1 if there is none. In manual mode,
+// a consumer that only looks at the earliest records leaves no offset. The caller must hold the lock.
+func (g *GroupConsumer) committable(p *groupPart, explicit bool) handedOut {
+	switch {
+	case explicit, !g.config.isManual():
+	case p.awaitsCommit() && p.storesStart && !p.sought:
+		return handedOut{p.began, -1}
+	case p.awaitsCommit(), p.processed == p.began && !p.sought && !p.storesStart:
+		return handedOut{-1, -1}
 	}
-	return p.processed >= 0 && p.processed > p.committed && p.acks.open == nil
+	return handedOut{p.processed, p.epoch}
 }
 
 func (g *GroupConsumer) sendCommits(ctx context.Context, commits []commit) error {
@@ -321,7 +326,7 @@ func (g *GroupConsumer) periodicCommits() []commit {
 	if g.atHand.isDue(time.Now()) {
 		g.event()
 	}
-	commits := g.uncommitted(nil)
+	commits := g.uncommitted(nil, false)
 	for i := range commits {
 		commits[i].deferrable = true
 	}
@@ -356,7 +361,7 @@ func (g *GroupConsumer) commitSkipped(ctx context.Context, about *PartitionError
 	key := partKey{about.Topic, about.Partition}
 	g.mu.Lock()
 	p := g.owned[key]
-	if p == nil || about.Stopped || about.Next <= p.committed || about.Next > p.processed {
+	if p == nil || about.Stopped || about.Next <= p.committed || about.Next > p.processed || p.awaitsCommit() {
 		g.mu.Unlock()
 		return
 	}

@@ -110,8 +110,11 @@ func GroupMaxPoll(d time.Duration) GroupOption { return GroupMaxPollInterval(d) 
 // returns nil, or when you ack it. The default is 1 second.
 //
 // An interval of 0 selects manual mode, in which you may read on while earlier messages are not acked. Use it to pass
-// messages to other goroutines, or to collect several polls. Finished messages are still committed every second, in a
+// messages to other goroutines, or to collect several polls. Acked messages are still committed every second, in a
 // rebalance and by Close. If a message is not acked within [GroupMaxPollInterval], the next read fails with [ErrUnfinished].
+//
+// In manual mode, a handler's success causes no commit, so a handler may collect messages for a later write. Call
+// [GroupConsumer.Commit] or [GroupConsumer.CommitRecord] after that write.
 func GroupAutoCommit(every time.Duration) GroupOption {
 	return func(c *groupConfig) { c.commit = every }
 }

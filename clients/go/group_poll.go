@@ -385,7 +385,7 @@ func (g *GroupConsumer) skip(about *PartitionError) {
 		if about.Next < p.processed {
 			p.processed, p.epoch, p.committed = about.Next, -1, min(p.committed, about.Next)
 		}
-		p.began, p.acks.acked = min(p.began, about.Next), min(p.acks.acked, about.Next)
+		p.began, p.acks.acked, p.collected = min(p.began, about.Next), min(p.acks.acked, about.Next), min(p.collected, about.Next)
 	case g.reader.positionOf(key) == about.Next: // otherwise a rewind or a seek has come in between
 		// A reported gap counts as processed, so the next owner doesn't report it again.
 		p.read = handedOut{about.Next, -1}

@@ -124,8 +124,8 @@ func (g *GroupConsumer) endCall(turn *handlerTurn) {
 
 // finishCall finishes a call's records, unless a seek or a rewind has discarded them. The caller must hold the lock.
 func (g *GroupConsumer) finishCall(c callRecords) {
-	if c.part.moves == c.moves {
-		g.finish(c.part, c.base, c.next)
+	if p := c.part; p.moves == c.moves && g.finish(p, c.base, c.next) && g.config.isManual() {
+		p.collected = max(p.collected, c.next)
 	}
 }
 
