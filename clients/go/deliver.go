@@ -9,6 +9,7 @@ type deliverer struct {
 	mailbox[delivery]
 	callbacks *sendCallbacks
 	sawAsync  atomic.Bool // SendAsync has been called
+	ended     endedCalls
 }
 
 // delivery is a batch whose results are known, or a marker from Flush.
@@ -81,15 +82,17 @@ func (d *deliverer) deliver(p *Producer, b *batch) {
 			if b.err != nil && to.call != nil {
 				to.call.fail(p, b.topic(), b.err)
 			}
-			to.call.endSend()
+			d.ended.endSend(to.call)
 			continue
 		}
+		d.ended.report()
 		d.callbacks.submit(b, &results, submitted, i)
 		submitted = i + 1
 		d.callbacks.catchUp()
 		p.client.config.report(to.done, results.at(i, b.times[i]), b.err)
 		to.call.endSend()
 	}
+	d.ended.report()
 	d.callbacks.submit(b, &results, submitted, len(b.done))
 	if b.err != nil && unobserved > 0 {
 		p.failedUnobserved(b.topic(), unobserved, b.err)

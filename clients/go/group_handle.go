@@ -70,8 +70,6 @@ type handlerLoop struct {
 	// taking has an element while a goroutine polls, and until it has reserved its partition.
 	taking chan struct{}
 
-	onSendsEnded func(*callSends) // sendsEnded, bound once
-
 	failure error // the first one; the group's lock guards it
 }
 
@@ -85,7 +83,6 @@ func (g *GroupConsumer) handle(ctx context.Context, batches bool, handler func(c
 	l := &handlerLoop{group: g, batches: batches, handler: handler, taking: make(chan struct{}, 1)}
 	l.ctx, l.stop = context.WithCancel(ctx)
 	defer l.stop()
-	l.onSendsEnded = l.sendsEnded
 	select {
 	case <-l.start():
 	case <-g.gaveUp:
@@ -211,8 +208,14 @@ func (l *handlerLoop) process(turn *handlerTurn) {
 		g.reader.putBack(&turn.taken, handled)
 		g.endTurn(turn, l.batches, handled, time.Since(turn.began))
 	}()
-	for i := range calls {
-		if l.ctx.Err() != nil || !g.beginCall(turn, handled, size) {
+	var pending *callSends // of the call that has just returned
+	for i := 0; ; i++ {
+		n := size
+		if i == len(calls) || l.ctx.Err() != nil || pending != nil && pending.hasFailed() {
+			n = 0
+		}
+		begun := g.nextCall(turn, pending, handled, n)
+		if pending.whenEnded(l); !begun {
 			return
 		}
 		calls[i].Context, handled = turn.ctx, handled+size
@@ -220,38 +223,36 @@ func (l *handlerLoop) process(turn *handlerTurn) {
 			calls[i].sends.Store(&sends[0])
 			sends = sends[1:]
 		}
-		ok, sent := l.call(turn, &calls[i], records[handled-size:handled:handled])
-		if !ok {
+		var ok bool
+		if pending, ok = l.call(turn, &calls[i], records[handled-size:handled:handled]); !ok {
 			return
 		}
-		if sent && sends == nil {
+		if pending != nil && sends == nil {
 			sends = make([]callSends, len(calls)-i-1)
+		}
+		if pending.succeeded() {
+			pending = nil
 		}
 	}
 }
 
 var errHandlerExited = errors.New("the handler ended its goroutine")
 
-// call runs the handler once, and reports whether it returned nil and whether it may have sent messages.
-func (l *handlerLoop) call(turn *handlerTurn, call *handlerCall, records []Record) (ok, sent bool) {
+// call runs the handler once, and reports whether it returned nil. If sends is nil, the handler has sent nothing.
+func (l *handlerLoop) call(turn *handlerTurn, call *handlerCall, records []Record) (sends *callSends, ok bool) {
 	err := errHandlerExited
 	defer func() {
-		sends := call.end()
-		switch sent = sends != nil; {
-		case err != nil:
-			if turn.ctx.Err() == nil {
-				l.failCall(turn.current, err)
-				l.group.giveCallBack(turn.current)
-			}
-			sends.whenEnded((*callSends).leaveToProducer)
-		case sends.succeeded():
-			l.group.endCall(turn)
-		default:
-			l.awaitSends(turn, sends)
+		if sends = call.end(); err == nil {
+			return
 		}
+		if turn.ctx.Err() == nil {
+			l.failCall(turn.current, err)
+			l.group.giveCallBack(turn.current)
+		}
+		sends.whenEnded(noWaiter{})
 	}()
 	err = l.handler(call, records)
-	return err == nil, false
+	return nil, err == nil
 }
 
 // failCall ends the loop with the error of a call.
@@ -260,31 +261,22 @@ func (l *handlerLoop) failCall(c callRecords, err error) {
 		l.group.group, c.base, c.part.key.topic, c.part.key.number, err))
 }
 
-// awaitSends keeps the current call's records open until its sends have ended. It doesn't wait for that.
-func (l *handlerLoop) awaitSends(turn *handlerTurn, sends *callSends) {
+// sendsEnded finishes the records of calls that have waited for their sends, or ends the loop if one has failed.
+func (l *handlerLoop) sendsEnded(calls []*callSends) {
+	for _, sends := range calls {
+		if sends.hasFailed() {
+			l.failCall(sends.records, sends.err())
+		}
+	}
 	g := l.group
 	g.mu.Lock()
-	if sends.records = turn.current; turn.void {
-		sends.records.next = sends.records.base
-	}
-	turn.part.waiting++
-	g.atHand.waiting++
-	g.mu.Unlock()
-	sends.whenEnded(l.onSendsEnded)
-}
-
-// sendsEnded finishes the records of a call that has waited for its sends, or ends the loop if one has failed.
-func (l *handlerLoop) sendsEnded(sends *callSends) {
-	g, c, err := l.group, sends.records, sends.err()
-	if err != nil {
-		l.failCall(c, err)
-	}
-	g.mu.Lock()
 	defer g.mu.Unlock()
-	if err == nil {
-		g.finishCall(c)
+	for _, sends := range calls {
+		if !sends.hasFailed() {
+			g.finishCall(sends.records)
+		}
+		sends.records.part.waiting--
 	}
-	c.part.waiting--
-	g.atHand.waiting--
+	g.atHand.waiting -= len(calls)
 	g.atHand.moved.fire()
 }

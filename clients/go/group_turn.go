@@ -95,11 +95,20 @@ func (g *GroupConsumer) detachHungTurns() {
 	}
 }
 
-// beginCall marks n of a turn's records as delivered, starting at index from. It returns false if they may no longer be
-// delivered, or if the turn has used up its time.
-func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
+// nextCall ends the turn's current call, which has succeeded, if from is not 0. It then begins the call for the n records at
+// index from, and reports whether it did. Doing both at once saves a lock for each message.
+func (g *GroupConsumer) nextCall(turn *handlerTurn, pending *callSends, from, n int) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if from > 0 {
+		g.endCall(turn, pending)
+	}
+	return n > 0 && g.beginCall(turn, from, n)
+}
+
+// beginCall marks n of a turn's records as delivered, starting at index from. It returns false if they may no longer be
+// delivered, or if the turn has used up its time. The caller must hold the lock.
+func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
 	t, p := &turn.taken, turn.part
 	now := turn.began.Add(time.Since(turn.began)) // reads one clock, where time.Now reads two
 	switch {
@@ -113,13 +122,20 @@ func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
 	return true
 }
 
-// endCall finishes the records of a call that has succeeded.
-func (g *GroupConsumer) endCall(turn *handlerTurn) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if !turn.void {
-		g.finishCall(turn.current)
+// endCall finishes the records of a call that has succeeded, or keeps them open if it has pending sends. The caller must
+// hold the lock.
+func (g *GroupConsumer) endCall(turn *handlerTurn, pending *callSends) {
+	c := turn.current
+	if turn.void {
+		c.next = c.base
 	}
+	if pending == nil {
+		g.finishCall(c)
+		return
+	}
+	pending.records = c
+	c.part.waiting++
+	g.atHand.waiting++
 }
 
 // finishCall finishes a call's records, unless a seek or a rewind has discarded them. The caller must hold the lock.

@@ -32,8 +32,46 @@ func (c *handlerCall) end() *callSends { return c.sends.Swap(handlerReturned) }
 type callSends struct {
 	state   atomic.Int64                // the number of pending sends, plus sendsClosed
 	failure atomic.Pointer[sendFailure] // nil unless a send has failed, and nobody has received its error
-	then    func(*callSends)            // set when the handler returns
-	records callRecords                 // of a group's call; a field, so that then needs no closure for each call
+	waiter  sendsWaiter                 // set when the handler returns
+	records callRecords                 // of a group's call, so that all calls of a loop can share a waiter
+}
+
+// sendsWaiter is told when all sends of some calls have ended. It must not block, because it may run on a producer's
+// goroutine. It must be comparable, and must not keep the slice.
+type sendsWaiter interface{ sendsEnded(calls []*callSends) }
+
+// noWaiter stands in for calls that have already failed.
+type noWaiter struct{}
+
+func (noWaiter) sendsEnded(calls []*callSends) {
+	for _, sends := range calls {
+		sends.leaveToProducer()
+	}
+}
+
+// endedCalls collects the calls whose last sends were in one batch, so that a group takes its lock once for many of them.
+type endedCalls []*callSends
+
+// endedCallsMax limits how long a group holds its lock.
+const endedCallsMax = 256
+
+// endSend is like [callSends.endSend], but the call's waiter may be told as late as the next report.
+func (e *endedCalls) endSend(s *callSends) {
+	if !s.countDown() {
+		return
+	}
+	if n := len(*e); n == endedCallsMax || n > 0 && (*e)[0].waiter != s.waiter {
+		e.report()
+	}
+	*e = append(*e, s)
+}
+
+func (e *endedCalls) report() {
+	if calls := *e; len(calls) > 0 {
+		calls[0].waiter.sendsEnded(calls)
+		clear(calls)
+		*e = calls[:0]
+	}
 }
 
 // sendsClosed is set in a call's state when it takes no more sends.
@@ -78,24 +116,28 @@ func (s *callSends) fail(p *Producer, topic string, err error) {
 
 // endSend records that a send has its result. It does nothing if s is nil.
 func (s *callSends) endSend() {
-	if s != nil && s.state.Add(-1) == sendsClosed {
-		s.then(s)
+	if s.countDown() {
+		s.waiter.sendsEnded([]*callSends{s})
 	}
 }
+
+// countDown ends a send, and reports whether it was the last one of a call that has returned.
+func (s *callSends) countDown() bool { return s != nil && s.state.Add(-1) == sendsClosed }
+
+func (s *callSends) hasFailed() bool { return s.failure.Load() != nil }
 
 // succeeded reports whether all sends have ended without a failure. If so, the call takes no more.
 func (s *callSends) succeeded() bool {
-	return s == nil || s.state.CompareAndSwap(0, sendsClosed) && s.failure.Load() == nil
+	return s == nil || s.state.Load() == 0 && s.state.CompareAndSwap(0, sendsClosed) && !s.hasFailed()
 }
 
-// whenEnded calls then once all sends have ended, possibly before it returns. then must not block, because it may run on a
-// producer's goroutine. It does nothing if s is nil.
-func (s *callSends) whenEnded(then func(*callSends)) {
+// whenEnded tells a waiter once all sends have ended, possibly before it returns. It does nothing if s is nil.
+func (s *callSends) whenEnded(waiter sendsWaiter) {
 	if s == nil {
 		return
 	}
-	if s.then = then; s.state.Or(sendsClosed)&^sendsClosed == 0 {
-		then(s)
+	if s.waiter = waiter; s.state.Or(sendsClosed)&^sendsClosed == 0 {
+		waiter.sendsEnded([]*callSends{s})
 	}
 }
 

@@ -139,7 +139,7 @@ func (m *QueueMessage) handlerEnded(err error, sends *callSends, running *sync.W
 	switch {
 	case err != nil:
 		m.failed(err)
-		sends.whenEnded((*callSends).leaveToProducer)
+		sends.whenEnded(noWaiter{})
 	case sends.succeeded():
 		m.settleBy(proto.SettlementAck, 0, "")
 	default:
@@ -161,24 +161,34 @@ func (m *QueueMessage) awaitSends(sends *callSends, running *sync.WaitGroup) {
 	}
 	q.mu.Unlock()
 	running.Add(1)
-	sends.whenEnded(func(sends *callSends) {
-		defer running.Done()
-		q.mu.Lock()
-		if m.awaitedAt != nil {
-			m.awaitedAt.awaiting--
-		}
-		q.mu.Unlock()
-		if err := sends.err(); err == nil {
-			m.settleBy(proto.SettlementAck, 0, "")
-		} else if !m.settleBy(proto.SettlementNack, 0, err.Error()) {
-			sends.leaveToProducer()
-		}
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		if q.awaiting--; q.closed {
-			q.some.fire()
-		}
-	})
+	sends.whenEnded(&waitingJob{m, running})
+}
+
+// waitingJob is a job whose handler has returned before its sends have ended.
+type waitingJob struct {
+	message *QueueMessage
+	running *sync.WaitGroup
+}
+
+// sendsEnded settles the job according to the sends of its only call.
+func (w *waitingJob) sendsEnded(calls []*callSends) {
+	defer w.running.Done()
+	m, q, sends := w.message, w.message.consumer, calls[0]
+	q.mu.Lock()
+	if m.awaitedAt != nil {
+		m.awaitedAt.awaiting--
+	}
+	q.mu.Unlock()
+	if err := sends.err(); err == nil {
+		m.settleBy(proto.SettlementAck, 0, "")
+	} else if !m.settleBy(proto.SettlementNack, 0, err.Error()) {
+		sends.leaveToProducer()
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.awaiting--; q.closed {
+		q.some.fire()
+	}
 }
 
 // failed settles the message according to its handler's error.

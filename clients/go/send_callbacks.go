@@ -19,6 +19,7 @@ const callbackRunMax = 256
 type sendCallbacks struct {
 	mailbox[*callbackRun]
 	returned atomic.Int64 // how many callbacks have returned
+	ended    endedCalls   // saves an allocation for each handler call
 
 	// Only the deliverer's goroutine uses these.
 	submitted int64
@@ -118,7 +119,10 @@ func (c *sendCallbacks) call(p *Producer, run *callbackRun) {
 	for i, to := range run.done {
 		if to.callback {
 			p.client.config.report(to.done, run.results.at(run.base+i, run.times[i]), run.results.err)
-			to.call.endSend()
+			if to.call.countDown() { // at once, because the next callback may block
+				c.ended = append(c.ended, to.call)
+				c.ended.report()
+			}
 			c.returned.Add(1)
 		}
 	}
