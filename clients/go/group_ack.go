@@ -17,11 +17,12 @@ const openTimesMax = 1000
 // Ack finishes a message from Records or Poll. The group commits each partition up to its first message that is not
 // acked, so acks may come in any order and from any goroutine. Ack does no I/O and never waits.
 //
-// Ack does nothing if the message was already acked, or if its partition has since been revoked, rewound or repositioned.
+// Ack does nothing if the message was already acked. It also does nothing after the partition has been revoked, rewound or
+// repositioned, unless the message has since been delivered again.
 func (g *GroupConsumer) Ack(record *Record) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.finish(g.partOf(record), record.Offset, record.Offset+1)
+	g.ack(record, 1)
 }
 
 // AckBatch is like [GroupConsumer.Ack] for each of the messages. They may come from several partitions.
@@ -31,11 +32,26 @@ func (g *GroupConsumer) AckBatch(records []Record) {
 	for len(records) > 0 {
 		first, n := &records[0], 1
 		for n < len(records) && records[n].Offset == first.Offset+int64(n) &&
-			records[n].Partition == first.Partition && records[n].Topic == first.Topic {
+			records[n].LeaderEpoch == first.LeaderEpoch && records[n].Partition == first.Partition && records[n].Topic == first.Topic {
 			n++
 		}
-		g.finish(g.partOf(first), first.Offset, first.Offset+int64(n))
+		g.ack(first, int64(n))
 		records = records[n:]
+	}
+}
+
+// ack finishes n adjacent messages of one leader epoch. The caller must hold the lock.
+func (g *GroupConsumer) ack(first *Record, n int64) {
+	p := g.partOf(first)
+	if p == nil {
+		return
+	}
+	base, next := first.Offset, first.Offset+n
+	if p.truncated {
+		next = min(p.open.firstOfOtherEpoch(base, next, first.LeaderEpoch), p.collected.firstOfOtherEpoch(base, next, first.LeaderEpoch))
+	}
+	if g.finish(p, base, next); !p.collected.isEmpty() {
+		p.collected.remove(base, next)
 	}
 }
 
@@ -48,14 +64,12 @@ func (g *GroupConsumer) partOf(r *Record) *groupPart {
 }
 
 // finish closes the open messages in [base, next) of a partition, which may be nil. A partition that awaits a rewind has
-// already given them back. It reports whether it closed any. The caller must hold the lock.
-func (g *GroupConsumer) finish(p *groupPart, base, next int64) bool {
-	if p == nil || p.acks.rewind || !p.open.remove(base, next) {
-		return false
+// already given them back. The caller must hold the lock.
+func (g *GroupConsumer) finish(p *groupPart, base, next int64) {
+	if p != nil && !p.acks.rewind && p.open.remove(base, next) {
+		p.advance()
+		g.atHand.moved.fire()
 	}
-	p.advance()
-	g.atHand.moved.fire()
-	return true
 }
 
 // isBusy reports whether the application is expected to finish some of the partition's messages.

@@ -218,3 +218,55 @@ func TestADrainThatTimesOutNamesTheFirstOpenMessage(t *testing.T) {
 		b.wantCommitted(1)
 	})
 }
+
+// breakAtSecond acks offset 0, and leaves the loop at offset 1.
+func (b *bubble) breakAtSecond() *GroupConsumer {
+	store(b.broker, "t", 0, 1, CompressionNone, "a", "b", "c")
+	g := b.group()
+	for r, err := range g.Records(within(b)) {
+		if b.must(err); r.Offset == 1 {
+			break
+		}
+		g.Ack(r)
+	}
+	return g
+}
+
+func TestACommitAfterABreakDoesNotAckTheLoopsMessage(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		g := b.breakAtSecond()
+		b.wantUnfinished(g.Commit(within(b)), "offset 1")
+		b.wantCommitted(1)
+		b.poll(g, 1)
+	})
+}
+
+func TestAHandoverDoesNotWaitAfterABreak(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		g, began := b.breakAtSecond(), time.Now()
+		if g.awaitHandover(b.Context(), g.keys()); time.Since(began) > 0 {
+			b.Errorf("the handover took %v, want no wait", time.Since(began))
+		}
+	})
+}
+
+func TestATruncatedMessageDoesNotFinishItsReplacement(t *testing.T) {
+	for name, finish := range map[string]func(*ackRig, []Record, callRecords){
+		"Ack":          func(r *ackRig, old []Record, _ callRecords) { r.g.Ack(&old[0]) },
+		"AckBatch":     func(r *ackRig, old []Record, _ callRecords) { r.g.AckBatch(old) },
+		"CommitRecord": func(r *ackRig, old []Record, _ callRecords) { _, _ = r.g.ackForCommit(t.Context(), &old[0]) },
+		"handler":      func(r *ackRig, _ []Record, call callRecords) { r.g.finishCall(call) },
+	} {
+		r := newAckRig(1)
+		old, call := slices.Clone(r.read()), callRecords{r.p, 0, 1, r.p.moves}
+		r.g.skip(&PartitionError{Topic: "t", Next: 0})
+		r.t.through, r.t.records[0].LeaderEpoch = 0, 1
+		replacement := r.read()
+		if finish(r, old, call); r.p.processed != 0 {
+			t.Errorf("%s: got the offset %d, want 0", name, r.p.processed)
+		}
+		if r.g.AckBatch(replacement); r.p.processed != 1 {
+			t.Errorf("%s: got the offset %d after the replacement's ack, want 1", name, r.p.processed)
+		}
+	}
+}

@@ -160,18 +160,21 @@ func (g *GroupConsumer) finished(ctx context.Context, drain, inHandler bool) boo
 	})
 }
 
-// awaitsAcks reports whether a record is open, other than one at which a loop has exited. The caller must hold the lock.
+// awaitsAcks reports whether any partition awaits an ack. The caller must hold the lock.
 func (g *GroupConsumer) awaitsAcks() bool {
-	for key, p := range g.owned {
-		end := p.read.offset
-		if left := g.atHand.left; left != nil && left.taken.key() == key {
-			end = g.atHand.last.base
-		}
-		if p.isBusy() && p.open.hasBelow(end) {
+	for _, p := range g.owned {
+		if g.awaitsAck(p) {
 			return true
 		}
 	}
 	return false
+}
+
+// awaitsAck reports whether a partition has an open record, other than one at which a loop has exited. The caller must hold
+// the lock.
+func (g *GroupConsumer) awaitsAck(p *groupPart) bool {
+	h := &g.atHand
+	return p.isBusy() && (h.left == nil || h.last.part != p || p.open.hasBelow(h.last.base))
 }
 
 // leaveContext returns the context for Close's last steps: storing the member's progress and leaving

@@ -17,8 +17,9 @@ import (
 // Commit acks the messages of the last Poll, or the current message of a Records loop. It then commits all finished
 // messages, and waits until the commit is durable. It also works after Close, until another consumer takes over.
 //
-// Commit returns [ErrUnfinished] if a message of an earlier read is not acked, and that message is redelivered. It returns
-// [ErrStaleEpoch] if a partition has been revoked or lost, in which case another consumer may process the same messages.
+// Commit returns [ErrUnfinished] if a message of an earlier read is not acked, or if a loop has exited before acking its
+// message. That message is redelivered. Commit returns [ErrStaleEpoch] if a partition has been revoked or lost, in which case
+// another consumer may process the same messages.
 //
 // While Handle or HandleBatches runs, Commit includes only the messages whose handlers have finished. To commit
 // from inside a handler, use [GroupConsumer.CommitRecord]. In a rebalance callback, Commit acks nothing, because your loop
@@ -30,8 +31,12 @@ func (g *GroupConsumer) Commit(ctx context.Context) error {
 	h := &g.atHand
 	failed := slices.Clone(h.astray)
 	h.alive()
-	if !inCallback {
-		g.finish(h.last.part, h.last.base, h.last.next)
+	switch last := h.last; {
+	case inCallback, last.part == nil:
+	case h.left == nil:
+		g.finish(last.part, last.base, last.next)
+	case last.part.isBusy() && last.part.open.hasFrom(last.base): // the loop may have exited because the work failed
+		failed = append(failed, g.failUnacked(last.part, "before its loop ended"))
 	}
 	if p := g.busyBeforeLastRead(); p != nil && !h.handling {
 		failed = append(failed, g.failUnacked(p, "before the commit of a later read"))
@@ -97,11 +102,12 @@ func (g *GroupConsumer) ackForCommit(ctx context.Context, r *Record) (commit, er
 		}
 		return commit{}, err
 	}
-	if p.open.remove(r.Offset, r.Offset+1) { // also after an abort, to skip the record
+	replaced := p.truncated && p.open.firstOfOtherEpoch(r.Offset, r.Offset+1, r.LeaderEpoch) == r.Offset
+	if !replaced && p.open.remove(r.Offset, r.Offset+1) { // also after an abort, to skip the record
 		p.advance()
 	}
 	switch {
-	case r.Offset < p.processed && p.collected <= r.Offset+1:
+	case r.Offset < p.processed && !p.collected.hasFrom(r.Offset+1):
 		return commit{key: key, owner: p.owner, offset: p.processed, epoch: p.epoch}, nil
 	case r.Offset < max(p.processed, p.began): // a handler has collected later records, or a seek has skipped it
 		return commit{key: key, owner: p.owner, offset: r.Offset + 1, epoch: r.LeaderEpoch}, nil
@@ -245,14 +251,13 @@ func (g *GroupConsumer) uncommitted(keys []partKey, explicit bool) (commits []co
 // committable returns the position that a commit of a partition may store. Its offset is -1 if there is none. In manual mode,
 // a consumer that only looks at the earliest records leaves no offset. The caller must hold the lock.
 func (g *GroupConsumer) committable(p *groupPart, explicit bool) handedOut {
-	switch {
-	case explicit, !g.config.isManual():
-	case p.awaitsCommit() && p.storesStart && !p.sought:
-		return handedOut{p.began, -1}
-	case p.awaitsCommit(), p.processed == p.began && !p.sought && !p.storesStart:
-		return handedOut{-1, -1}
+	if explicit || !g.config.isManual() {
+		return handedOut{p.processed, p.epoch}
 	}
-	return handedOut{p.processed, p.epoch}
+	if at := p.automaticCommit(); at.offset != p.began || p.sought || p.storesStart {
+		return at
+	}
+	return handedOut{-1, -1}
 }
 
 func (g *GroupConsumer) sendCommits(ctx context.Context, commits []commit) error {
@@ -361,7 +366,7 @@ func (g *GroupConsumer) commitSkipped(ctx context.Context, about *PartitionError
 	key := partKey{about.Topic, about.Partition}
 	g.mu.Lock()
 	p := g.owned[key]
-	if p == nil || about.Stopped || about.Next <= p.committed || about.Next > p.processed || p.awaitsCommit() {
+	if p == nil || about.Stopped || about.Next <= p.committed || about.Next > p.automaticCommit().offset {
 		g.mu.Unlock()
 		return
 	}

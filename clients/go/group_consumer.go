@@ -82,7 +82,7 @@ type groupPart struct {
 	open      openSet   // delivered, and not finished
 	read      handedOut // the position after the delivered records, and after any gap that follows them
 	delivered int64     // the offset after the last delivered record
-	collected int64     // in manual mode, the offset after the last record that only its handler's success has finished
+	collected openSet   // in manual mode: finished by a handler, and neither acked nor committed
 	moves     int       // counts the seeks and rewinds
 	waiting   int       // handler calls that have returned, and wait for their sends
 
@@ -90,6 +90,7 @@ type groupPart struct {
 	unresolved  bool // the lookup of its start offset is being retried
 	storesStart bool // its start offset must be committed
 	sought      bool // Seek was called
+	truncated   bool // a log truncation has removed delivered records
 	paused      bool // by GroupOnAssigned
 	leaving     bool // the partition is being released
 	offline     bool // the last commit gave up waiting for a leader
@@ -98,10 +99,6 @@ type groupPart struct {
 
 // hasUncommitted reports whether the application has received a record that no commit covers.
 func (p *groupPart) hasUncommitted() bool { return p.delivered > max(p.committed, 0) }
-
-// awaitsCommit reports whether only the application may commit the partition. In manual mode, a handler may return after it
-// has merely collected a record for a later write.
-func (p *groupPart) awaitsCommit() bool { return p.collected > max(p.committed, 0) }
 
 // groupPlace returns the member's position in the partition, for status reports and callbacks.
 func (p *groupPart) groupPlace(key partKey) GroupPartition {
@@ -234,7 +231,7 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 		g.reader.Unassign(topic, partition)
 		return notAssigned(topic, partition)
 	}
-	p.began, p.read, p.collected = position, handedOut{position, -1}, min(p.collected, max(position, 0))
+	p.began, p.read = position, handedOut{position, -1}
 	return nil
 }
 

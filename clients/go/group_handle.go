@@ -25,7 +25,7 @@ import (
 //
 // Temporary errors, skipped offsets and deleted topics are logged, and Handle continues. It returns nil if the consumer
 // was closed or has reached the end with [ConsumerStopAtEnd], and the error of ctx when ctx is done. Whatever it returns, call
-// Close to commit the processed messages and leave the group. In manual mode, you commit them yourself; see [GroupAutoCommit].
+// Close to commit the processed messages and leave the group. In manual mode, you also ack or commit them; see [GroupAutoCommit].
 func (g *GroupConsumer) Handle(ctx context.Context, handle func(context.Context, *Record) error) error {
 	tracer := g.client.config.tracer
 	return g.handle(ctx, false, func(ctx context.Context, records []Record) (err error) {

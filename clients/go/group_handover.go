@@ -26,5 +26,5 @@ func (g *GroupConsumer) delaysHandover(key partKey) bool {
 	// A program that collects messages in manual mode finishes them in its callback, which runs after this wait.
 	leftToCallback := g.config.isManual() && !g.config.revoked.isEmpty() && !isLast
 	return turn != nil && turn.part == p || p.waiting > 0 || p.acks.open != nil || isLast && h.looping ||
-		p.isBusy() && !leftToCallback || h.commits > 0 && p.hasUncommitted()
+		g.awaitsAck(p) && !leftToCallback || h.commits > 0 && p.hasUncommitted()
 }

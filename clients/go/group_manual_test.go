@@ -63,3 +63,26 @@ func TestAnAckInAHandlerIsCommittedInManualMode(t *testing.T) {
 		b.wantCommitted(2)
 	})
 }
+
+func TestAnAckCommitsWhatAHandlerHasCollected(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		g, rows := b.collect()
+		g.Ack(&rows[0])
+		g.Ack(&rows[2])
+		b.wantCommitted(1)
+		g.AckBatch(rows)
+		b.wantCommitted(3)
+	})
+}
+
+func TestAHandlerThatNeverCommitsNeedsBoundedMemory(t *testing.T) {
+	r := newAckRig(1)
+	for range 2 * collectedRangesMax {
+		offset := r.read()[0].Offset
+		r.g.finishCall(callRecords{r.p, offset, offset + 1, 0})
+		r.t.through++ // a gap
+	}
+	if n, at := len(r.p.collected.ranges), r.p.automaticCommit().offset; n != collectedRangesMax || at != 0 {
+		t.Errorf("got %d ranges and the offset %d, want %d and 0", n, at, collectedRangesMax)
+	}
+}

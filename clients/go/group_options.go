@@ -113,8 +113,8 @@ func GroupMaxPoll(d time.Duration) GroupOption { return GroupMaxPollInterval(d) 
 // messages to other goroutines, or to collect several polls. Acked messages are still committed every second, in a
 // rebalance and by Close. If a message is not acked within [GroupMaxPollInterval], the next read fails with [ErrUnfinished].
 //
-// In manual mode, a handler's success causes no commit, so a handler may collect messages for a later write. Call
-// [GroupConsumer.Commit] or [GroupConsumer.CommitRecord] after that write.
+// In manual mode, a handler's success causes no commit, so a handler may collect messages for a later write. After
+// that write, ack them or call [GroupConsumer.Commit].
 func GroupAutoCommit(every time.Duration) GroupOption {
 	return func(c *groupConfig) { c.commit = every }
 }

@@ -385,7 +385,12 @@ func (g *GroupConsumer) skip(about *PartitionError) {
 		if about.Next < p.processed {
 			p.processed, p.epoch, p.committed = about.Next, -1, min(p.committed, about.Next)
 		}
-		p.began, p.acks.acked, p.collected = min(p.began, about.Next), min(p.acks.acked, about.Next), min(p.collected, about.Next)
+		p.began, p.acks.acked, p.truncated = min(p.began, about.Next), min(p.acks.acked, about.Next), true
+		p.collected.remove(about.Next, math.MaxInt64)
+		// No earlier handler call may finish a new record, so those whose records remain are repeated.
+		if p.moves++; g.atHand.handling {
+			g.giveBack(p)
+		}
 	case g.reader.positionOf(key) == about.Next: // otherwise a rewind or a seek has come in between
 		// A reported gap counts as processed, so the next owner doesn't report it again.
 		p.read = handedOut{about.Next, -1}

@@ -140,9 +140,14 @@ func (g *GroupConsumer) endCall(turn *handlerTurn, pending *callSends) {
 
 // finishCall finishes a call's records, unless a seek or a rewind has discarded them. The caller must hold the lock.
 func (g *GroupConsumer) finishCall(c callRecords) {
-	if p := c.part; p.moves == c.moves && g.finish(p, c.base, c.next) && g.config.isManual() {
-		p.collected = max(p.collected, c.next)
+	p := c.part
+	if p.moves != c.moves || p.acks.rewind {
+		return
 	}
+	if g.config.isManual() {
+		p.collect(c.base, c.next)
+	}
+	g.finish(p, c.base, c.next)
 }
 
 // giveCallBack rewinds the partition of a failed call. If earlier calls still wait for their sends, the end of the loop

@@ -18,6 +18,10 @@ type openRange struct {
 // don't overlap. Messages that are added and removed in order need no allocation.
 type openSet struct{ ranges []openRange }
 
+// rangesMovedMax is the most ranges that are moved down when the first ones are removed. Moving keeps the slice's capacity,
+// but would take quadratic time in a large set.
+const rangesMovedMax = 32
+
 func (s *openSet) isEmpty() bool { return len(s.ranges) == 0 }
 
 // first returns the lowest offset. The set must not be empty.
@@ -25,6 +29,11 @@ func (s *openSet) first() int64 { return s.ranges[0].base }
 
 // hasBelow reports whether the set has a message before an offset.
 func (s *openSet) hasBelow(offset int64) bool { return !s.isEmpty() && s.first() < offset }
+
+// hasFrom reports whether the set has a message at or after an offset.
+func (s *openSet) hasFrom(offset int64) bool {
+	return !s.isEmpty() && s.ranges[len(s.ranges)-1].next > offset
+}
 
 // search returns the index of the first range that ends after an offset.
 func (s *openSet) search(offset int64) int {
@@ -43,6 +52,20 @@ func (s *openSet) find(offset int64) (openRange, bool) {
 	r := s.ranges[i].from(offset)
 	r.next = offset + 1
 	return r, true
+}
+
+// firstOfOtherEpoch returns the first offset in [base, next) whose message has another leader epoch, or else next. After a log
+// truncation, that message has replaced the one with the given epoch.
+func (s *openSet) firstOfOtherEpoch(base, next int64, epoch int32) int64 {
+	for _, r := range s.ranges[s.search(base):] {
+		if r.base >= next {
+			break
+		}
+		if r.epoch != epoch {
+			return max(r.base, base)
+		}
+	}
+	return next
 }
 
 // from returns the part of the range that starts at an offset inside it.
@@ -83,10 +106,13 @@ func (s *openSet) remove(base, next int64) bool {
 		j--
 		s.ranges[j] = tail.from(next)
 	}
-	if head.base < base {
+	switch {
+	case head.base < base:
 		head.next = base
 		s.ranges = slices.Replace(s.ranges, i, j, head)
-	} else if i < j {
+	case i == 0 && len(s.ranges)-j > rangesMovedMax:
+		s.ranges = s.ranges[j:]
+	case i < j:
 		s.ranges = slices.Delete(s.ranges, i, j)
 	}
 	return true

@@ -38,3 +38,14 @@ func TestOpenSetMatchesAModel(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovingTheFirstOfManyRangesMovesNoOthers(t *testing.T) {
+	var set openSet
+	for i := range int64(1000) {
+		set.add(openRange{base: 2 * i, next: 2*i + 1})
+	}
+	last := &set.ranges[999]
+	if set.remove(0, 1); set.first() != 2 || last != &set.ranges[998] {
+		t.Error("the remaining ranges were copied, so acks in order take quadratic time")
+	}
+}

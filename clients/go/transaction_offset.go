@@ -124,7 +124,7 @@ func (o *txOffset) seal(ctx context.Context) error {
 		return o.unfinished
 	case p.open.hasBelow(o.offset):
 		return errSkippedByTransaction(p)
-	case at.offset > o.offset && p.collected <= o.offset:
+	case at.offset > o.offset && !p.collected.hasFrom(o.offset):
 		o.offset, o.epoch = at.offset, at.epoch
 	}
 	return nil
