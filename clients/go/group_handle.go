@@ -220,8 +220,7 @@ func (l *handlerLoop) process(turn *handlerTurn) {
 		}
 		calls[i].Context, handled = turn.ctx, handled+size
 		if len(sends) > 0 {
-			calls[i].sends.Store(&sends[0])
-			sends = sends[1:]
+			calls[i].prepared, sends = &sends[0], sends[1:]
 		}
 		var ok bool
 		if pending, ok = l.call(turn, &calls[i], records[handled-size:handled:handled]); !ok {

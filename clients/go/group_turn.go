@@ -110,11 +110,12 @@ func (g *GroupConsumer) nextCall(turn *handlerTurn, pending *callSends, from, n 
 // delivered, or if the turn has used up its time. The caller must hold the lock.
 func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
 	t, p := &turn.taken, turn.part
-	now := turn.began.Add(time.Since(turn.began)) // reads one clock, where time.Now reads two
+	took := time.Since(turn.began) // reads one clock, where time.Now reads two
+	now := turn.began.Add(took)
 	switch {
 	case p == nil, turn.void, p.leaving, p.acks.rewind && p.acks.open == nil, g.closed, g.fatal != nil, g.seeks > 0, now.After(g.expires):
 		return false
-	case from > 0 && now.Sub(turn.began) >= turnTimeMax, !g.reader.handOutRange(t, from+n):
+	case from > 0 && took >= turnTimeMax, !g.reader.handOutRange(t, from+n):
 		return false
 	}
 	p.deliver(t, from, from+n, 0)

@@ -9,7 +9,8 @@ import (
 // handlerCall is the context of one handler call. It lets the call find the sends that were started with it.
 type handlerCall struct {
 	context.Context
-	sends atomic.Pointer[callSends] // may be nil until the first send; handlerReturned after the call
+	prepared *callSends                // set before a call that is likely to send, which saves two atomic writes
+	sends    atomic.Pointer[callSends] // otherwise, nil until the first send, and handlerReturned after the call
 }
 
 type handlerCallKey struct{}
@@ -25,7 +26,12 @@ func (c *handlerCall) Value(key any) any {
 var handlerReturned = new(callSends)
 
 // end records that the handler has returned. If the result is nil, it has sent nothing.
-func (c *handlerCall) end() *callSends { return c.sends.Swap(handlerReturned) }
+func (c *handlerCall) end() *callSends {
+	if c.prepared != nil {
+		return c.prepared
+	}
+	return c.sends.Swap(handlerReturned)
+}
 
 // callSends counts the sends of a handler call. Each takes room in its producer's buffer, which bounds the number of calls
 // that wait for their sends.
@@ -91,10 +97,14 @@ func beginSend(ctx context.Context) *callSends {
 	if c == nil {
 		return nil
 	}
-	if c.sends.Load() == nil {
-		c.sends.CompareAndSwap(nil, new(callSends))
+	s := c.prepared
+	if s == nil {
+		if c.sends.Load() == nil {
+			c.sends.CompareAndSwap(nil, new(callSends))
+		}
+		s = c.sends.Load()
 	}
-	for s := c.sends.Load(); s != handlerReturned; {
+	for s != handlerReturned {
 		state := s.state.Load()
 		if state&sendsClosed != 0 {
 			break
