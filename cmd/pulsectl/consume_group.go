@@ -1,11 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -26,9 +26,7 @@ func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsem
 		pulsemq.GroupReads(pulsemq.ConsumerSkipCorrupt(f.skip),
 			pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))}
 	if f.ack == "none" {
-		// Messages stay open for as long as the SDK allows. Without a revoke callback, a rebalance would wait for their acks.
-		options = append(options, pulsemq.GroupAutoCommit(0), pulsemq.GroupMaxPollInterval(24*time.Hour),
-			pulsemq.GroupOnRevoked(func([]pulsemq.GroupPartition) {}))
+		options = append(options, pulsemq.GroupAutoCommit(0))
 	}
 	s.sayAbsent(ctx, client, f.topic)
 	consumer, err := client.NewGroupConsumer(f.group, options...)
@@ -52,29 +50,65 @@ func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsem
 func (s *session) printGroup(ctx context.Context, consumer *pulsemq.GroupConsumer,
 	printer recordPrinter, f *consumeFlags) error {
 	left := f.count
+	show := func(record *pulsemq.Record) error {
+		err := printer.print(record)
+		if err == nil {
+			err = printer.flush() // before the ack
+		}
+		if err != nil {
+			return fmt.Errorf("write: %w", err)
+		}
+		left--
+		return nil
+	}
+	done := func() bool { return f.countGiven && left == 0 }
+	unacked := false
 	for record, err := range consumer.Records(ctx) {
-		if lost := (*pulsemq.PartitionError)(nil); errors.As(err, &lost) && !lost.Stopped {
-			fmt.Fprintf(s.err, "pulsectl: %s; continuing at offset %d\n", s.formatError(err),
-				lost.Next)
+		if s.reportGap(err) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		if err := printer.print(record); err != nil {
-			return fmt.Errorf("write: %w", err)
+		if unacked = f.ack == "none"; unacked {
+			break // the handler below gets this message again
 		}
-		if err := printer.flush(); err != nil { // print before the ack
-			return fmt.Errorf("write: %w", err)
+		if err := show(record); err != nil {
+			return err
 		}
-		if f.ack != "none" {
-			consumer.Ack(record)
-		}
-		if left--; f.countGiven && left == 0 {
-			return ctx.Err()
+		if consumer.Ack(record); done() {
+			break
 		}
 	}
-	return ctx.Err()
+	if !unacked {
+		return ctx.Err()
+	}
+	// A loop must ack, but a handler in manual mode may read forever without a commit. It starts only after the first message,
+	// because Handle would retry an error such as a missing permission.
+	s.inHandler.Store(true)
+	handling, stop := context.WithCancel(ctx)
+	defer stop()
+	var failed error
+	err := consumer.Handle(handling, func(_ context.Context, record *pulsemq.Record) error {
+		if failed = show(record); failed != nil || done() {
+			stop()
+		}
+		return nil
+	})
+	if failed != nil || done() {
+		return cmp.Or(failed, ctx.Err())
+	}
+	return err
+}
+
+// reportGap prints an error after which a partition continues at another offset, and reports whether err is one.
+func (s *session) reportGap(err error) bool {
+	lost, ok := errors.AsType[*pulsemq.PartitionError](err)
+	if !ok || lost.Stopped {
+		return false
+	}
+	fmt.Fprintf(s.err, "pulsectl: %s; continuing at offset %d\n", s.formatError(err), lost.Next)
+	return true
 }
 
 // sayAbsent warns that the consumer is waiting for a topic that does not exist, which may be a
