@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"testing"
 
@@ -22,7 +23,7 @@ func BenchmarkGroupHandle(b *testing.B) {
 			for range b.N/len(values) + 1 {
 				store(c, "t", 0, 1, CompressionNone, values...)
 			}
-			g, groupErr := connect(b, c).NewGroupConsumer("g", GroupTopics("t"), GroupConsumerOptions(ConsumerStopAtEnd()))
+			g, groupErr := connect(b, c).NewGroupConsumer("g", GroupTopics("t"))
 			p, err := connect(b, c, sink(b, c)).NewProducer()
 			if err := errors.Join(groupErr, err); err != nil {
 				b.Fatal(err)
@@ -30,12 +31,18 @@ func BenchmarkGroupHandle(b *testing.B) {
 			b.ReportAllocs()
 			b.ResetTimer()
 			err = g.Handle(b.Context(), func(ctx context.Context, r *Record) error {
+				if r.Offset == int64(b.N) {
+					return io.EOF
+				}
 				if partitions == 0 {
 					return nil
 				}
 				return p.SendAsync(ctx, &Message{Topic: "out", Partition: PartitionNumber(uint32(r.Offset) % partitions), Value: r.Value}, nil)
 			})
-			if err := errors.Join(err, p.Close(b.Context()), g.Close(b.Context())); err != nil {
+			if !errors.Is(err, io.EOF) {
+				b.Fatal(err)
+			}
+			if err := errors.Join(p.Close(b.Context()), g.Close(b.Context())); err != nil {
 				b.Fatal(err)
 			}
 		})
