@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// slowProducer returns a producer for the topic "out" whose sends take a second.
+// slowProducer returns a producer for the topic "out" whose sends take almost a second.
 func (b *bubble) slowProducer() *Producer {
 	b.broker.Create("out", 1)
 	p, err := b.client.NewProducer()
@@ -19,7 +19,7 @@ func (b *bubble) slowProducer() *Producer {
 	b.broker.SetFault(func(m proto.Message) fakebroker.Fault {
 		f := b.respond(m)
 		if m.Command() == proto.CommandProduce {
-			f.Delay = time.Second
+			f.Delay = 900 * time.Millisecond // not at the instant of a periodic commit, whose lower offset could arrive last
 		}
 		return f
 	})
