@@ -18,6 +18,11 @@ export const advice = {
     'before the commit of a later message',
     'Add consumer.ack(records) for the earlier messages, or use consumer.handleBatches()',
   ],
+  left: ['before its loop exited', 'Add consumer.ack(record) before you exit the loop'],
+  sends: [
+    "because its handler's sends were not confirmed",
+    "Catch a send's error in the handler to ignore it",
+  ],
   rewind: [
     'before its partition moved back',
     'Discard the messages that you got before a seek, an abort or an UNFINISHED error',

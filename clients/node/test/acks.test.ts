@@ -116,3 +116,17 @@ for (const ending of ['close', 'rebalance'] as const) {
     assert.deepEqual([rows.length, commits(nodes)], [4, ['0:1', '0:3']]);
   });
 }
+
+void test('commit() after a break stores the acks, and fails for the unacked message', async (t) => {
+  const { nodes, group } = await join(t, [2]);
+  const loop = async (): Promise<void> => {
+    for await (const record of group) {
+      if (record.offset === 1n) break;
+      group.ack(record);
+    }
+  };
+  await nodes.finish(loop());
+  await assert.rejects(nodes.finish(group.commit()), { ...unfinished, message: /offset 1 / });
+  assert.deepEqual(commits(nodes), ['0:1']);
+  assert.deepEqual(await read(nodes, group, 1), ['0:1']);
+});

@@ -5,6 +5,8 @@ import { setImmediate } from 'node:timers/promises';
 
 import { connect, type ConsumerRecord, type Producer } from 'pulsemq';
 
+import { at, Partition } from '../src/consume/partition.js';
+import type { Place } from '../src/net/cluster.js';
 import { calls } from '../src/protocol/tables.js';
 import { ignore } from '../src/waiting.js';
 import { startBroker } from './broker.js';
@@ -43,6 +45,21 @@ const handlers: Record<string, [(producer: Producer) => unknown, object?]> = {
       await sent.catch(ignore);
     },
     tooLarge,
+  ],
+  'races a send': [(p) => Promise.race([p.send('out', large), Promise.resolve()]), tooLarge],
+  'races a result': [
+    async (p) => Promise.any([(await p.submit('out', large)).result(), Promise.resolve()]),
+    tooLarge,
+  ],
+  'passes a callback to then': [(p) => void p.send('out', large).then(ignore, ignore)],
+  'awaits a send in a try block': [
+    async (p) => {
+      try {
+        await p.send('out', large);
+      } catch {
+        // The message is skipped.
+      }
+    },
   ],
   flushes: [(p) => p.submit('out', large).then(() => p.flush()), { code: 'SENDS_FAILED' }],
   'catches a send': [(p) => p.send('out', large).catch(ignore)],
@@ -148,4 +165,42 @@ void test("a full producer's buffer limits the calls that wait for sends", async
   group.handle(handler).catch(ignore);
   await nodes.run(1100);
   assert.deepEqual([count, commits(nodes)], [4, []]);
+});
+
+for (const fails of [true, false]) {
+  const outcome = fails ? 'fails' : 'succeeds';
+  void test(`a seek keeps an earlier call open until its send ${outcome}`, async () => {
+    const producer = client.producer();
+    const consumer = client.groupConsumer(`seek-${outcome}`, 'in');
+    const stop = new AbortController();
+    const handling = consumer.handle(({ offset }) => {
+      if (offset === 0n) return;
+      if (offset === 1n) return void producer.submit('out', fails ? large : 'v');
+      consumer.seek('in', 0, 3);
+      stop.abort();
+    }, stop);
+    await (fails ? assert.rejects(handling, tooLarge) : handling);
+    await consumer.close();
+    const [stored] = await client.admin.groupOffsets(`seek-${outcome}`);
+    assert.equal(stored?.committed, fails ? 1n : 3n);
+  });
+}
+
+void test('commit() covers the calls that have returned and wait for their sends', async () => {
+  const producer = client.producer();
+  await using consumer = client.groupConsumer('returned', 'in', { commitInterval: false });
+  const stop = new AbortController();
+  await consumer.handle(async ({ offset }) => {
+    if (offset < 2n) return void producer.submit('out', 'v');
+    await consumer.commit();
+    stop.abort();
+  }, stop);
+  assert.equal((await client.admin.groupOffsets('returned'))[0]?.committed, 2n);
+});
+
+void test('after a truncation, a waiting call covers only the records that remain', () => {
+  const p = new Partition({ topic: 't', partition: 0 } as Place);
+  p.unconfirmed.add({ base: 0n, next: 4n }).add({ base: 4n, next: 6n });
+  p.continueAt(at(2n));
+  assert.deepEqual([...p.unconfirmed], [{ base: 0n, next: 2n }]);
 });

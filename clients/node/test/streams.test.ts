@@ -164,3 +164,25 @@ void test('writeTo rejects a byte stream without using up an attempt', async () 
   }
   assert.deepEqual(attempts, [1, 1, 1]);
 });
+
+for (const kind of ['consumer', 'records', 'jobs'] as const) {
+  for (const name of ['direct', 'transformed', 'generated']) {
+    const group = `idle-${kind}-${name}`;
+    void test(`a failed sink ends a pending read: ${group}`, { timeout: 20_000 }, async () => {
+      await using consumer =
+        kind === 'jobs'
+          ? client.queueConsumer(group, 't', { concurrency: 3 })
+          : client.groupConsumer(group, 't', { commitInterval: false });
+      let source: AsyncIterable<Message> = consumer;
+      if ('messages' in consumer) source = consumer.messages({ autoAck: false });
+      else if (kind === 'records') source = consumer.records();
+      async function* copy(messages: AsyncIterable<Message>): AsyncGenerator<Message> {
+        yield* messages;
+      }
+      const sink = bulkSink(() => Promise.reject(new Error('the sink failed')));
+      const piped = pipelines[name]?.(source, sink) ?? pipeline(source, copy, sink);
+      await assert.rejects(piped, /the sink failed/);
+      await consumer.close(0);
+    });
+  }
+}

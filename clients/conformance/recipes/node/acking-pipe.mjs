@@ -16,10 +16,8 @@ const database = new Writable({
   objectMode: true,
   write: (record, _, done) => save(record).then(() => done(), done),
 });
-const stop = new AbortController();
-database.once('error', () => stop.abort());
 try {
-  await pipeline(consumer.records(stop), database);
+  await pipeline(consumer.records(), database);
 } finally {
   await client.close();
 }

@@ -42,7 +42,8 @@ export abstract class Acking extends Committing {
   /**
    * Finishes messages from a loop or poll. The group commits each partition up to its first message
    * that is not acked, so acks may come in any order. An ack sends no request, and does nothing if
-   * the message was already acked, or if its partition has since been revoked or moved back.
+   * the message was already acked. After a revocation or rewind, it does nothing until that offset
+   * is delivered again.
    */
   ack(records: ConsumerRecord | readonly ConsumerRecord[]): void {
     if ('offset' in records) {
@@ -145,12 +146,15 @@ export abstract class Acking extends Committing {
     this.asked.notify();
   }
 
-  /** Makes the message at which a loop has exited arrive again, unless it was acked. */
-  protected giveBackLeft(): void {
-    if (this.last?.by !== 'left') return;
+  /** Makes the message at which a loop has exited arrive again, and returns it, unless it was acked. */
+  protected giveBackLeft(): ConsumerRecord | undefined {
+    if (this.last?.by !== 'left') return undefined;
     const left = this.lastRead;
     this.last = undefined;
-    if (left) this.rereadFrom(left.p, left.base);
+    if (!left) return undefined;
+    const unacked = left.p.awaitsAck && left.p.open.find(left.base);
+    this.rereadFrom(left.p, left.base);
+    return unacked ? left.record : undefined;
   }
 
   /** Moves a partition back to its first open message at or after an offset, if there is one. */
@@ -189,6 +193,14 @@ export abstract class Acking extends Committing {
   protected awaitEarlierCalls(p: Partition, offset: bigint, signal?: AbortSignal): Promise<void> {
     const ended = (): boolean => !p.sending.first || p.sending.first > offset;
     return this.asked.until(ended, signal);
+  }
+
+  /** Waits for the sends of the calls that have returned. Returns the error if one has failed. */
+  protected async awaitReturnedCalls(): Promise<PulseError | undefined> {
+    const calls = this.toCommit().flatMap((p) => [...p.unconfirmed].map((call) => ({ p, call })));
+    for (const { p, call } of calls) await this.awaitEarlierCalls(p, call.next);
+    const failed = calls.find(({ p, call }) => p.firstOpen.offset < call.next);
+    return failed && unfinishedError(failed.p.place, failed.p.firstOpen.offset, advice.sends);
   }
 
   protected override stopReading(): void {

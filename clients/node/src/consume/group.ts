@@ -216,12 +216,13 @@ export class GroupConsumer extends HandingOver {
    * waits until the commit is durable. In a handler or in `onRevoked`, it acks nothing. In a stream,
    * the last read is not the sink's message, so use `ack` or `commitRecord` there.
    *
-   * It throws UNFINISHED if a message of an earlier read is not acked, and
+   * It throws UNFINISHED if a message of an earlier read or of an exited loop is not acked, and
    * INVALID_TRANSACTION_STATE if a transaction on a partition's records is open or has just failed.
    * It also works after a close, but throws STALE_EPOCH if another member has taken over.
    */
   async commit(): Promise<void> {
-    this.giveBackLeft();
+    const left = this.giveBackLeft();
+    const unconfirmed = this.handlerLoop?.hasSends ? await this.awaitReturnedCalls() : undefined;
     const last = this.lastRead;
     const unacked = this.handlerLoop
       ? undefined
@@ -240,6 +241,8 @@ export class GroupConsumer extends HandingOver {
     await Promise.allSettled(commits); // the healthy partitions finish before an error is thrown
     await Promise.all(commits);
     if (blocked) throw blockedError(blocked);
+    if (unconfirmed) throw unconfirmed;
+    if (left && !this.revoking.getStore()) throw unfinishedError(left, left.offset, advice.left);
     if (covered && !this.owns(covered.p) && covered.p.committed < covered.next) throw movedError();
   }
 

@@ -11,7 +11,7 @@ import { warn } from '../thrown.js';
 import { Condition, turnMax } from '../waiting.js';
 import { warnOfHungCalls } from './group-warnings.js';
 import type { Handler } from './handlers.js';
-import type { Partition } from './partition.js';
+import type { Partition, ReturnedCall } from './partition.js';
 import { keyOf } from './reading.js';
 
 /** How long a loop starts calls for one partition before the others get their turns. */
@@ -77,6 +77,11 @@ export class HandlerLoop {
   /** The partitions that have a running call. */
   get running(): Partition[] {
     return this.all().map((run) => run.p);
+  }
+
+  /** Whether a call that has returned is waiting for its sends. */
+  get hasSends(): boolean {
+    return this.sendingCalls > 0;
   }
 
   /** Whether a call is running, or is waiting for its sends. */
@@ -234,8 +239,10 @@ export class HandlerLoop {
     if (!p.sending.first) this.sending.add(p);
     const link = p.sending.push(next);
     this.sendingCalls++;
+    const call = { base, next };
+    if (p.moves === run.moves) p.unconfirmed.add(call);
     sends.whenEnded((failure) => {
-      if (!failure) this.finish(run, base, next);
+      if (!failure) this.confirm(run, call);
       else if (this.abandoned || !this.source.owns(p)) void sends.leaveToProducers();
       else this.fail(failure.error);
       p.sending.remove(link);
@@ -244,6 +251,11 @@ export class HandlerLoop {
       this.source.sendsEnded();
       this.runEnded.notify();
     });
+  }
+
+  private confirm({ p, cancel }: Run, call: ReturnedCall): void {
+    if (p.unconfirmed.delete(call) && !cancel.signal.aborted && !this.abandoned)
+      this.source.finish(p, call.base, call.next);
   }
 
   private sizeRuns(count: number, ms: number): void {

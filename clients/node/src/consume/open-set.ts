@@ -53,6 +53,14 @@ export class OpenSet {
     return { offset: base, epoch: before };
   }
 
+  /** Returns copies of the ranges in [base, next). */
+  within(base: bigint, next: bigint): OpenRange[] {
+    return this.ranges
+      .slice(this.search(base), this.search(next) + 1)
+      .filter((range) => range.base < next)
+      .map((range) => ({ ...from(range, base), next: range.next < next ? range.next : next }));
+  }
+
   /** Inserts messages that the set doesn't have. The set takes ownership of the range. */
   add(range: OpenRange): void {
     const { ranges } = this;

@@ -19,6 +19,12 @@ export interface Position {
 
 export const at = (offset: bigint, epoch = -1): Position => ({ offset, epoch });
 
+/** The records [base, next) of a handler call that has returned. */
+export interface ReturnedCall {
+  readonly base: bigint;
+  next: bigint;
+}
+
 export class Partition {
   next = at(-1n); // to be asked for
   position = this.next; // to be returned
@@ -26,6 +32,8 @@ export class Partition {
   moves = 0; // counts the moves that have discarded all open records
   /** The end offset of each handler call that has returned and waits for its sends. */
   readonly sending = new Fifo<bigint>();
+  /** The calls whose sends are pending or have failed, until their records are read again. */
+  readonly unconfirmed = new Set<ReturnedCall>();
   gapStart = -1n; // there are no records from this offset to the position
   start = this.next; // where a group without a committed offset began
   committed = -1n;
@@ -93,9 +101,20 @@ export class Partition {
   move(to: Position, fromEarliest = false): void {
     this.noteSkipped();
     this.open.clear();
+    this.unconfirmed.clear();
     this.moveBack(to);
     this.moves++;
     this.fromEarliest = fromEarliest;
+  }
+
+  /** Like `move`, but the earlier records of unconfirmed calls stay open. */
+  seek(to: Position): void {
+    const calls = [...this.unconfirmed];
+    const kept = calls.flatMap(({ base, next }) => this.open.within(base, next));
+    this.move(to);
+    for (const call of calls) this.unconfirmed.add(call);
+    for (const range of kept) this.open.add(range);
+    this.continueAt(to);
   }
 
   /** Returns to a record. The open records before it stay open. */
@@ -117,6 +136,10 @@ export class Partition {
   continueAt(to: Position): void {
     this.open.removeFrom(to.offset);
     this.acks.held.removeFrom(to.offset);
+    for (const call of this.unconfirmed) {
+      if (call.base >= to.offset) this.unconfirmed.delete(call);
+      else if (call.next > to.offset) call.next = to.offset;
+    }
     this.position = to;
     this.gapStart = to.offset;
   }

@@ -7,6 +7,7 @@ import type { PartitionError, PulseError } from '../errors.js';
 import { checkOptions } from '../known-options.js';
 import type { Cluster } from '../net/cluster.js';
 import type { Abortable, ConsumerOptions } from '../options.js';
+import { iterateUntil, Pipeable, pipeableLoop } from '../pipeable.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { Condition, ignore, turnMax } from '../waiting.js';
 import { Acks } from './acks.js';
@@ -21,7 +22,7 @@ export const pollRecordsMax = 8192;
 export const keyOf = (p: TopicPartition): string => `${p.topic} ${p.partition}`;
 
 /** Reads the partitions that a subclass assigns. */
-export abstract class Reading {
+export abstract class Reading extends Pipeable<ConsumerRecord> {
   protected readonly fetcher: Fetcher;
   protected readonly inbox: Inbox;
   protected readonly partitions = new Map<string, Partition>();
@@ -44,6 +45,7 @@ export abstract class Reading {
     private readonly group: string | undefined,
     options: ConsumerOptions,
   ) {
+    super();
     this.fetcher = new Fetcher(cluster, options, {
       locate: (p, signal) => this.locate(p, signal),
       onGap: (p) => this.uncommitted.add(p),
@@ -98,7 +100,12 @@ export abstract class Reading {
    */
   records(options: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
     checkOptions.records(options);
-    return this.loop(options.signal);
+    return pipeableLoop((signal) => this.loop(signal), options.signal);
+  }
+
+  /** @internal */
+  [iterateUntil](signal: AbortSignal | undefined): AsyncIterable<ConsumerRecord> {
+    return this.records({ signal });
   }
 
   private async *loop(signal: AbortSignal | undefined): AsyncGenerator<ConsumerRecord, void> {
@@ -248,8 +255,8 @@ export abstract class Reading {
    */
   seek(topic: string, partition: number, offset: bigint | number): void {
     const p = this.find(topic, partition);
-    p.move(at(toOffset(offset)));
-    p.acks = new Acks(p.position.offset);
+    p.seek(at(toOffset(offset)));
+    p.acks = new Acks(p.firstOpen.offset);
     if (p.position.offset < p.start.offset) p.start = p.position;
     this.uncommitted.add(p);
     this.fetcher.stop(p);

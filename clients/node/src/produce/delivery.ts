@@ -22,6 +22,8 @@ export function warnOfFailedSend(topic: string, error: PulseError): void {
 /** Takes a message's result, and reports its failure in place of a flush or close. */
 interface Claimant {
   end(error: PulseError | undefined): void;
+  /** Returns a promise that tracks whether the application receives the error. */
+  watch<T>(promise: Promise<T>): Promise<T>;
 }
 
 /** The messages of a batch from `from` up to `to`, with the result of the first one. */
@@ -109,8 +111,7 @@ export class Outcome {
 
 /** A message that a producer has accepted. It is sent whether or not you await its result. */
 export class Delivery {
-  /** @internal Whether the application has asked for the result. */
-  awaited = false;
+  private claimant: Claimant | undefined;
 
   constructor(
     private readonly outcome: Outcome,
@@ -119,12 +120,13 @@ export class Delivery {
 
   /** Waits until the message is stored. A flush or close doesn't repeat an error from this call. */
   result(): Promise<Result> {
-    this.awaited = true;
-    return this.outcome.get(this.index, true);
+    const result = this.outcome.get(this.index, true);
+    return this.claimant?.watch(result) ?? result;
   }
 
   /** @internal */
   claim(claimant: Claimant): void {
+    this.claimant = claimant;
     this.outcome.claim(this.index, claimant);
   }
 

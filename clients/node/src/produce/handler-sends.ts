@@ -23,8 +23,7 @@ export const outsideCall = <T>(work: () => T): T => current.run(new HandlerCall(
 export class Send {
   error: unknown;
   private delivery: Delivery | undefined;
-  private caught = false; // the application handles the rejection of its promise
-  private rejection: unknown; // differs from the error if a signal has ended the wait
+  private caught: { error: unknown } | undefined; // differs from the error if a signal has ended the wait
 
   constructor(
     private readonly sends: Sends,
@@ -39,7 +38,7 @@ export class Send {
 
   /** Whether the application has received the error. */
   get received(): boolean {
-    return this.delivery?.awaited === true || (this.caught && this.rejection === this.error);
+    return this.caught !== undefined && this.caught.error === this.error;
   }
 
   /** Notes that the producer has buffered the message. */
@@ -56,19 +55,34 @@ export class Send {
 
   /** Returns the promise for the application, which doesn't have to await it. */
   watch<T>(promise: Promise<T>): Promise<T> {
+    let rejection: { error: unknown } | undefined;
+    let hasCallback = false;
+    let awaited = false;
+    let late = false;
+    // After the handler has returned, the awaiting promise may be a race that is already decided.
+    const check = (): void => {
+      if (rejection && (hasCallback || (awaited && !late))) this.caught = rejection;
+    };
     promise.catch((e: unknown) => {
-      this.rejection = e;
+      rejection = { error: e };
+      late = this.sends.returned;
+      check();
       if (this.delivery) return;
       this.error = e;
       this.sends.admitted();
       this.sends.ended(this);
     });
-    return Watched.follow(promise, () => (this.caught = true));
+    return Watched.follow(promise, (forwarded) => {
+      if (forwarded) awaited = true;
+      else hasCallback = true;
+      check();
+    });
   }
 }
 
 /** The sends of one call. */
 export class Sends {
+  returned = false; // the handler has returned
   private queued = 0; // these wait for topic metadata or buffer space
   private pending = 0;
   private failed: Send[] = [];
@@ -168,6 +182,7 @@ export class HandlerCall {
   /** Notes that the handler has returned. Returns its sends, unless all of them have succeeded. */
   end(): Sends | undefined {
     this.returned = true;
+    if (this.sends) this.sends.returned = true;
     return this.sends?.succeeded ? undefined : this.sends;
   }
 }

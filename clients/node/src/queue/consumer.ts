@@ -10,6 +10,7 @@ import { checkOptions, rejectGenerated, rejectGenerator } from '../known-options
 import { Member } from '../member.js';
 import type { Cluster } from '../net/cluster.js';
 import type { Abortable, QueueOptions } from '../options.js';
+import { iterateUntil, Pipeable, pipeableLoop } from '../pipeable.js';
 import { HandlerCall, outsideCall, type Sends } from '../produce/handler-sends.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { Settlement } from '../protocol/settle.js';
@@ -27,7 +28,7 @@ const undecodableSnoozeMs = 60_000;
 type Handler = (message: QueueMessage) => unknown;
 
 /** A worker in a queue group. Use `handle`, `poll` or a `for await` loop. */
-export class QueueConsumer {
+export class QueueConsumer extends Pipeable<QueueMessage> {
   private readonly leases: Leases;
   private readonly member: Member;
   private failure: PulseError | undefined;
@@ -42,6 +43,7 @@ export class QueueConsumer {
     options: QueueOptions,
     idle = false, // it joins the group, but never leases a job
   ) {
+    super();
     const defaults = { start: 'earliest', concurrency: 1, handleTimeout: 3_600_000 } as const;
     const filled = { ...withDefaults(options, defaults), ...(idle && { prefetch: 0 }) };
     this.leases = new Leases(cluster, filled, (error) => {
@@ -97,9 +99,16 @@ export class QueueConsumer {
    */
   messages(options: Abortable & { autoAck?: boolean } = {}): AsyncGenerator<QueueMessage, void> {
     checkOptions.messages(options);
-    const { signal, autoAck } = options;
-    if (autoAck === false) return this.pollingLoop({ signal });
-    return this.checkingLoop({ signal });
+    const manual = options.autoAck === false;
+    return pipeableLoop(
+      (signal) => (manual ? this.pollingLoop({ signal }) : this.checkingLoop({ signal })),
+      options.signal,
+    );
+  }
+
+  /** @internal */
+  [iterateUntil](signal: AbortSignal | undefined): AsyncIterable<QueueMessage> {
+    return this.messages({ signal });
   }
 
   private async *pollingLoop(options: Abortable): AsyncGenerator<QueueMessage, void> {
