@@ -81,7 +81,7 @@ void test('commit() after a close excludes the message at which a loop failed', 
     }
   };
   await assert.rejects(nodes.finish(loop()), /failed/);
-  await nodes.finish(group.commit());
+  await assert.rejects(nodes.finish(group.commit()), { code: 'UNFINISHED' });
   assert.deepEqual(commits(nodes), ['0:1']);
 });
 
