@@ -9,6 +9,7 @@ import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.PartitionException;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
@@ -413,5 +414,23 @@ class GroupHandlerTest extends GroupFixture {
     next("a").succeed();
     next("b").succeed();
     await(() -> committed(0) == 2);
+  }
+
+  @Test
+  void inManualModeOnlyAnAckOrACommitStoresAHandlersProgress() throws Exception {
+    send(0, "a", "b", "c");
+    GroupConsumer consumer = group().autoMark(false).build();
+    List<ConsumerRecord> rows = new ArrayList<>();
+    consumer.handle(
+        record -> {
+          rows.add(record);
+          if (rows.size() == 3) {
+            consumer.ack(List.of(rows.getFirst(), record));
+            consumer.close();
+          }
+        });
+    assertThat(committed(0)).isOne();
+    consumer.commit();
+    assertThat(committed(0)).isEqualTo(3);
   }
 }

@@ -7,12 +7,16 @@ import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.producer.FlushException;
 import io.pulsemq.producer.Producer;
+import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.SendException;
 import io.pulsemq.queue.QueueConsumer;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests that a handler's message is finished only when the handler's sends are stored. */
 class HandlerSendsTest extends GroupFixture {
@@ -130,5 +134,62 @@ class HandlerSendsTest extends GroupFixture {
     released.complete(0);
     worker.close();
     assertThat(committed(0)).isEqualTo(3);
+  }
+
+  @Test
+  void lateSendsDoNotFinishMessagesThatWerePutBack() {
+    client.transact(
+        tx ->
+            List.of("a", "b")
+                .forEach(text -> tx.send(ProducerRecord.of(topic, text).withPartition(0))));
+    Producer held = heldProducer();
+    GroupConsumer consumer = group().build();
+    var failure = new IllegalStateException("the second call failed");
+    Handler<List<ConsumerRecord>> handler =
+        batch -> {
+          if (batch.getFirst().offset() == 0) {
+            held.send("key", "result");
+            consumer.putBack(batch.subList(1, batch.size()));
+          } else {
+            released.complete(0);
+            await(() -> committed(0) > 0);
+            throw failure;
+          }
+        };
+    assertThatThrownBy(() -> consumer.handleBatches(2, handler)).isSameAs(failure);
+    consumer.close();
+    assertThat(committed(0)).isOne();
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {true, false})
+  void aSeekLeavesAnEarlierMessageToItsSends(boolean stored) throws Exception {
+    send(0, "a", "b");
+    Producer held = heldProducer();
+    GroupConsumer consumer = group().build();
+    var calls = new CountDownLatch(2);
+    Handler<ConsumerRecord> handler =
+        record -> {
+          if (record.offset() == 0) {
+            held.send("key", "result");
+            return;
+          }
+          if (calls.getCount() == 2) {
+            consumer.seek(record.partition(), Position.offset(1));
+          }
+          calls.countDown();
+        };
+    var loop = start(() -> consumer.handle(handler));
+    calls.await();
+    consumer.commitMarked();
+    assertThat(committed(0)).isZero();
+    if (stored) {
+      released.complete(0);
+      await(() -> committed(0) == 2);
+    } else {
+      released.completeExceptionally(new IllegalStateException("no partition"));
+      assertThatThrownBy(loop::join).hasCauseInstanceOf(SendException.class);
+      assertThat(consumer.poll(1, TIMEOUT).getFirst().text()).isEqualTo("a");
+    }
   }
 }

@@ -443,7 +443,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     /**
      * Pass false for manual mode, in which you can poll again before you ack, as with threads or a
      * bulk writer. A poll then fails with {@code UNFINISHED} only if a message has been unfinished
-     * for the {@linkplain #pollInterval poll interval}. Handlers work the same in both modes.
+     * for the {@linkplain #pollInterval poll interval}. In manual mode, a handler's success is
+     * committed only after you ack its message or call {@link GroupConsumer#commit}.
      */
     public Builder autoMark(boolean on) {
       autoMark = on;

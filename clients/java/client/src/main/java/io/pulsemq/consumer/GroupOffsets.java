@@ -28,6 +28,7 @@ import io.pulsemq.protocol.FetchOffsetsResult;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -60,6 +61,9 @@ final class GroupOffsets {
     final Backoff backoff = Backoff.retry();
     final OpenRecords open = new OpenRecords();
 
+    /** The records of successful handlers in manual mode, until an explicit ack or commit. */
+    final OpenRecords collected = new OpenRecords();
+
     /** The position after the last record that was handed out. */
     Place given = Place.UNKNOWN;
 
@@ -73,8 +77,8 @@ final class GroupOffsets {
     /** The first offset of the last read, or {@code Long.MAX_VALUE} if it had none here. */
     long readFrom = Long.MAX_VALUE;
 
-    /** The number of handler calls that have returned, and wait for their sends. */
-    int sending;
+    /** The handler calls that have returned, and wait for their sends. */
+    final Set<HandlerCalls.Call> sending = new HashSet<>();
 
     /** The lowest offset that was handed out. */
     long firstGiven = Long.MAX_VALUE;
@@ -126,6 +130,14 @@ final class GroupOffsets {
       advanced |= !acks.rewind && open.remove(base, next);
     }
 
+    /** Works like {@link #finish}, but the consumer doesn't commit the records by itself. */
+    void collect(long base, long next) {
+      if (!acks.rewind && open.ceiling(base) < next) {
+        open.transfer(base, next, collected);
+        advanced = true;
+      }
+    }
+
     /** Finishes an open record, even if its transaction was aborted. */
     void skip(long offset) {
       if (!acks.unknown && open.remove(offset, offset + 1)) {
@@ -138,7 +150,8 @@ final class GroupOffsets {
     Place toCommit() {
       Place done = processed();
       boolean reached = done.offset() >= gapStart || given.offset() < 0 && !moved;
-      return reached && gapEnd.offset() > done.offset() ? gapEnd : done;
+      Place end = reached && gapEnd.offset() > done.offset() ? gapEnd : done;
+      return collected.hasBelow(end.offset()) ? collected.first() : end;
     }
 
     boolean needsCommit() {
@@ -151,7 +164,7 @@ final class GroupOffsets {
     }
 
     private boolean isIdle() {
-      return !acks.blocked() && !needsCommit() && open.isEmpty();
+      return !acks.blocked() && !needsCommit() && open.isEmpty() && collected.isEmpty();
     }
 
     boolean offline() {
@@ -161,6 +174,7 @@ final class GroupOffsets {
     void transactionCommitted() {
       acks.held.clear();
       open.remove(0, acks.staged.offset());
+      collected.remove(0, acks.staged.offset());
       acks.rewind &= !open.isEmpty();
       committed = Math.max(committed, acks.staged.offset());
       advanced = true;
@@ -286,6 +300,7 @@ final class GroupOffsets {
     Map<Progress, Long> due;
     Set<Partition> offline;
     synchronized (monitor) {
+      active().forEach(progress -> progress.collected.clear());
       due =
           active().stream()
               .filter(Progress::needsCommit)

@@ -49,8 +49,11 @@ final class HandlerCalls {
     final long nextOffset;
     final int count;
 
-    /** A seek or a rewind replaces the partition's object. This call then finishes nothing. */
-    final PartitionAcks acks;
+    /** The end of the records that this call decides. Later ones were given back. */
+    long ownedEnd;
+
+    /** A seek or a rewind replaces the partition's object. A running call then finishes nothing. */
+    PartitionAcks acks;
 
     State state = State.RUNNING;
 
@@ -64,8 +67,14 @@ final class HandlerCalls {
       this.limit = limit;
       firstOffset = records.getFirst().offset();
       nextOffset = records.getLast().offset() + 1;
+      ownedEnd = nextOffset;
       count = records.size();
       acks = progress.acks;
+    }
+
+    /** Leaves the records from this offset on to the call that gets them next. */
+    void disownFrom(long offset) {
+      ownedEnd = Math.min(ownedEnd, offset);
     }
 
     /** Adapts the size of later batches to the time that this call has taken. */
@@ -133,21 +142,25 @@ final class HandlerCalls {
   /** Returns whether a partition's open records belong to calls. */
   boolean has(GroupOffsets.Progress progress) {
     Call call = running.get(progress.ownership.partition());
-    return progress.sending > 0 || call != null && call.progress == progress;
+    return !progress.sending.isEmpty() || call != null && call.progress == progress;
   }
 
   @Nullable Call ofCurrentThread() {
     return all().filter(call -> call.thread == Thread.currentThread()).findAny().orElse(null);
   }
 
-  /** Counts a call that begins (1) or ends (-1) its wait for sends. */
-  void addSending(Call call, int change) {
-    sending += change;
-    call.progress.sending += change;
+  void beginSending(Call call) {
+    sending++;
+    call.progress.sending.add(call);
+  }
+
+  void endSending(Call call) {
+    sending--;
+    call.progress.sending.remove(call);
   }
 
   boolean isSending(GroupOffsets.Progress progress) {
-    return progress.sending > 0 && !abandoned;
+    return !progress.sending.isEmpty() && !abandoned;
   }
 
   boolean areAbandoned() {

@@ -135,6 +135,7 @@ final class HandlerLoop {
       call.adaptLimit(now);
       fetcher.addHandlerTime(call.progress.ownership.partition(), now - call.startedNanos);
       handout.calls.remove(call);
+      call.disownFrom(call.progress.given.offset());
       if (call.wasInterrupted()) {
         giveBack(call);
       } else if (thrown != null) {
@@ -143,7 +144,7 @@ final class HandlerLoop {
       } else if (sends.ended().isDone()) {
         finish(call, sends);
       } else {
-        handout.calls.addSending(call, 1);
+        handout.calls.beginSending(call);
         sends.ended().thenRun(() -> sendsEnded(call, sends));
       }
       fetcher.notifyAll();
@@ -152,7 +153,7 @@ final class HandlerLoop {
 
   private void sendsEnded(Call call, HandlerSends sends) {
     synchronized (fetcher) {
-      handout.calls.addSending(call, -1);
+      handout.calls.endSending(call);
       finish(call, sends);
       fetcher.notifyAll();
     }
@@ -161,8 +162,10 @@ final class HandlerLoop {
   private void finish(Call call, HandlerSends sends) {
     GroupOffsets.Progress progress = call.progress;
     if (!sends.hasFailed()) {
-      if (progress.acks == call.acks) {
-        progress.finish(call.firstOffset, call.nextOffset);
+      if (progress.acks == call.acks && consumer.settings.autoMark()) {
+        progress.finish(call.firstOffset, call.ownedEnd);
+      } else if (progress.acks == call.acks) {
+        progress.collect(call.firstOffset, call.ownedEnd);
       }
       return;
     }
@@ -178,7 +181,7 @@ final class HandlerLoop {
 
   private void giveBack(Call call) {
     if (call.progress.acks == call.acks) {
-      handout.positions.giveBack(call.progress, call.firstOffset, call.nextOffset);
+      handout.positions.giveBack(call.progress, call.firstOffset, call.ownedEnd);
     }
   }
 

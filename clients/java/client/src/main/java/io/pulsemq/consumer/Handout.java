@@ -193,8 +193,8 @@ final class Handout {
 
   /** Waits until the earlier handler calls of a partition have ended. Hold the monitor. */
   void awaitSends(Progress progress) {
-    if (progress.sending > 0) {
-      Deadline.after(pollInterval).await(fetcher, () -> progress.sending == 0);
+    if (!progress.sending.isEmpty()) {
+      Deadline.after(pollInterval).await(fetcher, progress.sending::isEmpty);
     }
   }
 
@@ -226,6 +226,7 @@ final class Handout {
     if (progress == null || calls.isDetachedHere(record.partition())) {
       return;
     }
+    progress.collected.remove(record.offset(), record.offset() + 1);
     if (skip) {
       progress.skip(record.offset());
     } else {

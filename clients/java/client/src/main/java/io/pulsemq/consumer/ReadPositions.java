@@ -66,16 +66,30 @@ final class ReadPositions {
     }
   }
 
-  /** Moves a partition's position, and forgets all of its open records without finishing them. */
+  /**
+   * Moves a partition's position, and forgets its open records without finishing them. The records
+   * of handler calls that wait for their sends stay open, unless they come again.
+   */
   void seek(Partition partition, Position position) {
     synchronized (fetcher) {
       Progress progress = offsets.owned().get(partition);
       if (progress != null) {
         progress.setProcessed(progress.processed());
         progress.acks.mustNotPass(progress.open.ceiling(0));
-        progress.acks = new PartitionAcks();
+        var acks = new PartitionAcks();
+        var kept = new OpenRecords();
+        long keptEnd = Place.UNKNOWN.offset();
+        for (HandlerCalls.Call call : progress.sending) {
+          if (call.acks == progress.acks && call.firstOffset < call.ownedEnd) {
+            call.acks = acks;
+            progress.open.transfer(call.firstOffset, call.ownedEnd, kept);
+            keptEnd = Math.max(keptEnd, call.ownedEnd);
+          }
+        }
+        progress.acks = acks;
         progress.open.clear();
-        move(progress, position);
+        kept.transfer(0, Long.MAX_VALUE, progress.open);
+        move(progress, position, position instanceof Position.Offset at ? at.offset() : keptEnd);
       }
     }
   }
@@ -84,7 +98,7 @@ final class ReadPositions {
   void giveBack(Progress progress, long base, long next) {
     long first = progress.open.ceiling(base);
     if (progress.isBusy() && first < next && offsets.isOwned(progress)) {
-      move(progress, Position.offset(first));
+      move(progress, Position.offset(first), first);
     }
   }
 
@@ -107,13 +121,13 @@ final class ReadPositions {
       Progress progress = offsets.owned().get(record.partition());
       // A pending rewind delivers the record again, unless its transaction has committed.
       if (progress != null && !progress.acks.rewind && record.offset() < progress.given.offset()) {
-        move(progress, Position.offset(record.offset()));
+        move(progress, Position.offset(record.offset()), record.offset());
       }
     }
   }
 
-  private void move(Progress progress, Position position) {
-    moved(progress, position instanceof Position.Offset at ? Place.at(at.offset()) : Place.UNKNOWN);
+  private void move(Progress progress, Position position, long firstDiscarded) {
+    moved(progress, Place.at(firstDiscarded));
     Partition partition = progress.ownership.partition();
     if (fetcher.partitions().contains(partition)) {
       fetcher.seek(partition, position);
@@ -136,6 +150,8 @@ final class ReadPositions {
       progress.given = to;
     }
     progress.open.remove(to.offset(), Long.MAX_VALUE);
+    progress.collected.remove(to.offset(), Long.MAX_VALUE);
+    progress.sending.forEach(call -> call.disownFrom(to.offset()));
     progress.acks.held.remove(to.offset(), Long.MAX_VALUE);
     progress.acks.mustNotPass(to.offset());
   }

@@ -29,7 +29,7 @@ public final class HandlerSends {
   private List<SendFuture<?>> failed = List.of();
 
   /** The error that fails the call, once that is certain. */
-  private @Nullable SendException error;
+  private @Nullable RuntimeException error;
 
   /** Creates an instance for one call. */
   public HandlerSends() {}
@@ -46,6 +46,17 @@ public final class HandlerSends {
 
   static @Nullable HandlerSends current() {
     return CURRENT.isBound() ? CURRENT.get() : null;
+  }
+
+  /** Fails this thread's handler call, if any, because a deferred send could not be started. */
+  public static void failCurrent(RuntimeException failure) {
+    HandlerSends call = current();
+    if (call != null) {
+      synchronized (call) {
+        call.used = true;
+        call.error = failure;
+      }
+    }
   }
 
   synchronized void started() {
@@ -92,18 +103,18 @@ public final class HandlerSends {
   }
 
   /** Returns the first such error, if any. A flush or close then no longer reports these sends. */
-  public @Nullable SendException takeFailure() {
+  public @Nullable RuntimeException takeFailure() {
     if (!used) {
       return null;
     }
     synchronized (this) {
-      SendException first = firstFailure();
+      RuntimeException first = firstFailure();
       failed.forEach(SendFuture::receive);
       return first;
     }
   }
 
-  private synchronized @Nullable SendException firstFailure() {
+  private synchronized @Nullable RuntimeException firstFailure() {
     for (int i = 0; error == null && i < failed.size(); i++) {
       error = failed.get(i).unreceivedFailure();
     }
