@@ -1,5 +1,6 @@
 package io.pulsemq.spring;
 
+import io.pulsemq.producer.HandlerSends;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.SendResult;
 import java.util.Collections;
@@ -84,6 +85,7 @@ final class AfterCommitSend implements TransactionSynchronization {
         CompletableFuture.allOf(sent).whenComplete((done, failure) -> complete(sent, failure));
       } catch (RuntimeException e) {
         LOG.error("a message for " + record.topic() + " was not sent after the commit", e);
+        HandlerSends.failCurrent(e);
         result.completeExceptionally(e);
       }
     }

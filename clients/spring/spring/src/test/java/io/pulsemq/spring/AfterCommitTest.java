@@ -6,6 +6,9 @@ import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
 import io.pulsemq.Position;
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.producer.Producer;
+import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.spring.listener.MqErrorHandler;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -112,5 +115,21 @@ class AfterCommitTest extends BrokerFixture {
           status.rollbackToSavepoint(savepoint);
         });
     assertThat(stored()).containsExactly("before the savepoint");
+  }
+
+  @Test
+  void aSendThatThrowsAfterTheCommitFailsItsListener() {
+    Producer broken = Mockito.mock(Producer.class);
+    Mockito.when(broken.send(Mockito.any(ProducerRecord.class)))
+        .thenThrow(new IllegalStateException("cannot start"));
+    MqTemplate failing = new MqTemplate(broken, converter);
+    properties.setErrorHandler((delivery, failure) -> new MqErrorHandler.Reject());
+    send("a");
+    listen(
+        false,
+        text -> transaction.executeWithoutResult(tx -> failing.afterCommit().send("out", text)));
+    eventually(() -> committed() == 1);
+    assertThat(BROKER.messages(topic + ".dead")).hasSize(1);
+    assertThat(deadLetter().header("mq-reason").orElseThrow()).contains("cannot start");
   }
 }

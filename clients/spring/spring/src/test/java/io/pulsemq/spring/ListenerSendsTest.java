@@ -76,4 +76,45 @@ class ListenerSendsTest extends BrokerFixture {
     released.complete(0);
     eventually(() -> committed() >= 2);
   }
+
+  @Test
+  void aTransactionWaitsForTheSendsOfEarlierCalls() {
+    String out = topic + ".out";
+    client.admin().createTopic(out, 1);
+    var released = new CompletableFuture<Integer>();
+    Producer held = client.newProducer().partitioner((key, count) -> released.join()).build();
+    var slow = new MqTemplate(held, converter);
+    client.transact(tx -> List.of("a", "b").forEach(text -> tx.send(topic, text)));
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}", ackMode = "batch")
+          void on(String text, Acknowledgment ack) {
+            seen.add(text);
+            if (text.equals("a")) {
+              slow.send(out, "key", text);
+            } else {
+              released.complete(0);
+              client.transact(tx -> ack.acknowledgeIn(tx));
+              seen.add("committed");
+            }
+          }
+        });
+    assertThat(take(3)).containsExactly("a", "b", "committed");
+  }
+
+  @Test
+  void aFilteredMessageDoesNotAbortABatchsTransaction() {
+    properties.setRecordFilter(record -> !record.text().equals("a"));
+    client.transact(tx -> List.of("a", "b").forEach(text -> tx.send(topic, text)));
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}", batch = true)
+          void on(List<String> texts, Acknowledgment ack) {
+            seen.addAll(texts);
+            client.transact(tx -> ack.acknowledgeIn(tx));
+            seen.add("committed");
+          }
+        });
+    assertThat(take(2)).containsExactly("b", "committed");
+  }
 }

@@ -81,7 +81,7 @@ final class Dispatcher {
 
   private @Nullable Exception invoke(
       List<? extends OpenDelivery> deliveries, ListenerSends sending) {
-    var acknowledgment = new Outcomes(deliveries);
+    var acknowledgment = new Outcomes(deliveries, sending);
     var sends = new HandlerSends();
     try {
       Observation observation =
@@ -191,7 +191,7 @@ final class Dispatcher {
           what + ", after the message was already acknowledged, nacked or reassigned", failure);
       return;
     }
-    var outcomes = new Outcomes(List.of(delivery));
+    var outcomes = new Outcomes(List.of(delivery), null);
     MqErrorHandler.Outcome outcome = decide(delivery, thrown);
     if (outcome instanceof MqErrorHandler.Retry retry) {
       LOG.warn(what + ": " + failure);
@@ -229,6 +229,7 @@ final class Dispatcher {
 
   private final class Outcomes implements Acknowledgment {
     private final List<? extends OpenDelivery> deliveries;
+    private final @Nullable ListenerSends earlierCalls;
     private volatile @Nullable Thread caller = Thread.currentThread();
 
     /** Whether this call of the listener has used a transaction. */
@@ -236,8 +237,9 @@ final class Dispatcher {
 
     private boolean automatic;
 
-    Outcomes(List<? extends OpenDelivery> deliveries) {
+    Outcomes(List<? extends OpenDelivery> deliveries, @Nullable ListenerSends earlierCalls) {
       this.deliveries = deliveries;
+      this.earlierCalls = earlierCalls;
     }
 
     @Override
@@ -254,6 +256,10 @@ final class Dispatcher {
     public void acknowledgeIn(Transaction tx) {
       Assert.state(
           caller == Thread.currentThread(), "acknowledgeIn must be called within the listener");
+      if (earlierCalls != null) {
+        // Their open messages would abort the transaction. If one is retried, the ack below fails.
+        earlierCalls.finishAll();
+      }
       transacted = true;
       // If one ack fails, the abort must also apply to the messages after it.
       deliveries.forEach(delivery -> delivery.setTransaction(tx));

@@ -21,15 +21,12 @@ final class FilteredDeliveries {
     } catch (Exception e) {
       return e;
     }
-    Exception failure = accepted.isEmpty() ? null : listener.apply(List.copyOf(accepted));
-    if (failure != null) {
-      return failure;
-    }
+    // This comes first, because the listener's transaction can't commit past an open message.
     for (OpenDelivery delivery : deliveries) {
       if (!accepted.contains(delivery)) {
         delivery.acknowledgeIfOpen();
       }
     }
-    return null;
+    return accepted.isEmpty() ? null : listener.apply(List.copyOf(accepted));
   }
 }

@@ -1,7 +1,6 @@
 package io.pulsemq.spring.listener;
 
 import io.pulsemq.producer.HandlerSends;
-import io.pulsemq.producer.SendException;
 import io.pulsemq.queue.AutomaticAcks;
 import io.pulsemq.queue.QueueMessage;
 import java.util.ArrayDeque;
@@ -56,7 +55,7 @@ final class ListenerSends {
     if (delivery.isAcknowledged() || delivery.hasOtherOutcome()) {
       return; // A failed send is left to the producer's flush or close.
     }
-    SendException failure = call.sends.takeFailure();
+    RuntimeException failure = call.sends.takeFailure();
     if (failure == null) {
       if (call.acknowledges) {
         delivery.acknowledgeIfOpen();
