@@ -56,6 +56,7 @@ func TestJobsAreLeasedAndSettled(t *testing.T) {
 	u.expect("GET /groups/typo/dead", "404")
 	u.expect("DELETE /topics/t", `200 .*"dead":1`)
 	u.expect(`POST /groups/g/seek {"topic":"t","to":"end","force":true}`, `200 .*"forgotten_dead_jobs":1`)
+	u.expect(`POST /groups/g/seek {"topic":"t","to":"2","force":true,"execute":true}`, `422 .*has dead jobs before offset 2`)
 	u.expect(`POST /groups/g/requeue {}`, `200 {"records":1,"executed":false}`)
 	u.expect(`POST /groups/g/requeue {"execute":true}`, `200 {"records":1,"executed":true}`)
 	u.expect(settling("g", u.lease("g", "t", 1)[0], "reject"), "204")

@@ -78,7 +78,11 @@ func (s Seek) try(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
 		moves = append(moves, Move{p.Number, before, targets[p.Number]})
 	}
 	if s.Execute && len(moves) > 0 {
-		err = a.SeekGroup(ctx, s.Group, s.Topic, targets, s.Force)
+		reset := a.SeekGroup
+		if s.Queue && s.To != nil && s.To.kind == positionEnd { // the caller has asked to drop every job
+			reset = a.PurgeQueue
+		}
+		err = reset(ctx, s.Group, s.Topic, targets, s.Force)
 	}
 	return moves, err
 }

@@ -330,37 +330,59 @@ func groupOffset(r *proto.FetchOffsetsResult) GroupOffset {
 // commits are rejected.
 //
 // A group that doesn't exist is created as a consumer group. A queue group must already consume the topic; see
-// [Admin.CreateQueue].
+// [Admin.CreateQueue]. It must have no dead jobs before the new offsets, because the reset would delete them.
 func (a *Admin) SeekGroup(ctx context.Context, group, topic string, offsets map[uint32]int64,
 	force bool) error {
-	if err := a.checkSeekable(ctx, group, topic); err != nil {
+	partitions, err := a.seekableQueue(ctx, group, topic)
+	if err != nil {
 		return err
 	}
-	var commits []commit
+	for _, p := range partitions {
+		if to, sought := offsets[p.Partition]; sought && len(p.DeadPlaces) > 0 && p.DeadPlaces[0].Base < to {
+			return ErrInvalidRequest.Errorf(
+				"queue group %q has dead jobs before offset %d in partition %d of topic %q, which the reset would delete; requeue or discard them first",
+				group, to, p.Partition, topic)
+		}
+	}
+	return a.seek(ctx, group, commitsTo(topic, offsets), force)
+}
+
+// PurgeQueue drops a queue group's jobs before the offsets in one topic, including its dead jobs. Otherwise, it is like
+// [Admin.SeekGroup].
+func (a *Admin) PurgeQueue(ctx context.Context, group, topic string, offsets map[uint32]int64, force bool) error {
+	if _, err := a.seekableQueue(ctx, group, topic); err != nil {
+		return err
+	}
+	return a.seek(ctx, group, commitsTo(topic, offsets), force)
+}
+
+func commitsTo(topic string, offsets map[uint32]int64) (commits []commit) {
 	for number, offset := range offsets {
 		commits = append(commits, commit{key: partKey{topic, number}, owner: math.MaxInt64, offset: offset, epoch: -1})
 	}
-	return a.seek(ctx, group, commits, force)
+	return commits
 }
 
-// checkSeekable fails for a queue group that doesn't consume the topic. An offset alone would not attach the group, so
-// retention could delete its unfinished jobs.
-func (a *Admin) checkSeekable(ctx context.Context, group, topic string) error {
+// seekableQueue returns a queue group's partitions in a topic, or none for another kind of group. It fails for a queue
+// group that doesn't consume the topic. An offset alone would not attach the group, so retention could delete its
+// unfinished jobs.
+func (a *Admin) seekableQueue(ctx context.Context, group, topic string) ([]QueuePartition, error) {
 	switch d, err := a.DescribeGroup(ctx, group); {
 	case errors.Is(err, ErrUnknownGroup):
-		return nil
+		return nil, nil
 	case err != nil || d.Kind != GroupQueue:
-		return err
+		return nil, err
 	}
 	a = a.Partial() // resetting one partition must work while another is offline
 	partitions, err := a.DescribeQueueIn(ctx, group, topic)
-	if err != nil || slices.ContainsFunc(partitions, func(p QueuePartition) bool { return p.Topic == topic }) {
-		return err
+	partitions = slices.DeleteFunc(partitions, func(p QueuePartition) bool { return p.Topic != topic })
+	if err != nil || len(partitions) > 0 {
+		return partitions, err
 	}
 	if err := a.Missing(); err != nil {
-		return err
+		return nil, err
 	}
-	return ErrInvalidRequest.Errorf("queue group %q does not consume topic %q; add it first with CreateQueue", group, topic)
+	return nil, ErrInvalidRequest.Errorf("queue group %q does not consume topic %q; add it first with CreateQueue", group, topic)
 }
 
 // seek fences a group, and commits offsets with the new epoch, or with their own if it is lower.

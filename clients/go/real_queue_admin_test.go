@@ -147,3 +147,35 @@ func TestRealBrokerSeekGroupRefusesATopicThatAQueueGroupDoesNotConsume(t *testin
 	}
 	processtest.Must(t, client.Admin().SeekGroup(ctx, "jobs", "jobs", start, false))
 }
+
+func TestRealBrokerOnlyAPurgeDropsDeadJobs(t *testing.T) {
+	t.Parallel()
+	client, ctx := connect(t, processtest.Start(t)), within(t)
+	a := client.Admin()
+	queueTopic(t, client, 1, nil)
+	produceMany(t, client, 0, 3, 1)
+	stop := (&queueRun{t: t}).consume(client, func(_ context.Context, m *pulsemq.QueueMessage) error {
+		if m.Offset == 0 {
+			return pulsemq.Rejected(errors.New("invalid"))
+		}
+		return nil
+	})
+	state := func() pulsemq.QueuePartition {
+		partitions, err := a.DescribeQueue(ctx, "q")
+		if err != nil || len(partitions) == 0 {
+			return pulsemq.QueuePartition{}
+		}
+		return partitions[0]
+	}
+	processtest.Eventually(t, func() bool { p := state(); return p.Dead == 1 && p.HighOffset == 3 && p.Leased == 0 })
+	stop()
+	for _, to := range []int64{2, 3} {
+		if err := a.SeekGroup(ctx, "q", "t", map[uint32]int64{0: to}, false); !errors.Is(err, pulsemq.ErrInvalidRequest) || state().Dead != 1 {
+			t.Errorf("a reset to offset %d returned %v and left %d dead jobs, want INVALID_REQUEST and 1", to, err, state().Dead)
+		}
+	}
+	processtest.Must(t, a.PurgeQueue(ctx, "q", "t", map[uint32]int64{0: 3}, false))
+	if p := state(); p.Dead != 0 || p.LowOffset != 3 {
+		t.Errorf("got %+v after the purge, want no jobs", p)
+	}
+}

@@ -85,7 +85,7 @@ func (s *session) purgeQueue(ctx context.Context, a *pulsemq.Admin, f *queuePurg
 				name, counted(t.Blocked, "message")))
 		}
 		if f.execute {
-			if err := a.SeekGroup(ctx, f.group, name, t.ends, f.force); err != nil {
+			if err := a.PurgeQueue(ctx, f.group, name, t.ends, f.force); err != nil {
 				return fmt.Errorf("topic %s: %w", name, err)
 			}
 			verb = "dropped"

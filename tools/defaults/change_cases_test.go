@@ -86,6 +86,8 @@ var queueChanges = []change{
 	{done: effect{`Admin.QueueConfig "$paused"`, `"paused","Value":"false"`}, calls: []call{
 		`pulsectl queue resume $paused`, `POST /groups/$paused/resume`, `Admin.ResumeQueue "$paused"`}},
 	{deletes: everything, done: effect{`Admin.DescribeQueue "$jobs"`, `"Available":0`}, calls: []call{`pulsectl queue purge $jobs --execute`}},
+	{deletes: everything, done: noDeadJobs, calls: []call{
+		`pulsectl group seek $plain --topic $plain --to end --execute`, `Admin.PurgeQueue "$plain", "$plain", {"0": 3}, false`}},
 	{done: noRetries, calls: []call{
 		`pulsectl queue retry $jobs --all --execute`, `POST /groups/$jobs/retry {"all": true, "execute": true}`, `Admin.RetryNow "$jobs", "$jobs", 0, 0, 9`}},
 	{deletes: []string{retrying}, done: noRetries, calls: []call{
