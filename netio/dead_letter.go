@@ -9,7 +9,7 @@ import (
 // message to that topic, with the permissions of the user who runs the replay. Several topics can
 // share a dead-letter topic, so a forged header could get a message into someone else's topic. A
 // client that produces to a dead-letter topic must therefore have access to the topic that it names
-// in the header. See ADR 21.
+// in the header. That includes a former dead-letter topic, whose route can be restored. See ADR 21.
 
 // deadLetterBytesMax limits a compressed batch that the reactor decompresses for this check.
 const deadLetterBytesMax = 4 << 20
@@ -24,7 +24,7 @@ type deadLetterCheck struct {
 }
 
 // deadLetterView is the part of the metadata that the check needs beyond core.View.
-type deadLetterView interface{ IsDeadLetterTopic(name string) bool }
+type deadLetterView interface{ HoldsDeadLetters(name string) bool }
 
 func (d *deadLetterCheck) update(c *Conn, topic *core.Topic) {
 	r := c.reactor
@@ -33,7 +33,7 @@ func (d *deadLetterCheck) update(c *Conn, topic *core.Topic) {
 	}
 	*d = deadLetterCheck{epoch: r.auth.changes, topic: topic}
 	name, _ := proto.ScheduledFor(topic.Name)
-	if v, ok := r.auth.view.(deadLetterView); ok && v.IsDeadLetterTopic(name) {
+	if v, ok := r.auth.view.(deadLetterView); ok && v.HoldsDeadLetters(name) {
 		d.target = name
 	}
 }
@@ -73,10 +73,13 @@ func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 	return nil
 }
 
-// usedByTopic reports whether target is the dead-letter topic of the topic source.
+// usedByTopic reports whether target is the dead-letter topic of the topic source, or has been.
 func usedByTopic(view core.View, target, source string) bool {
-	t := view.TopicByName(source)
-	return t != nil && t.Config.Queue.DeadLetterTopic == target
+	if t := view.TopicByName(source); t != nil && t.Config.Queue.DeadLetterTopic == target {
+		return true
+	}
+	t := view.TopicByName(target)
+	return t != nil && t.Config.FormerSources.Covers(source)
 }
 
 // usedByGroup reports whether target is some queue group's own dead-letter topic.

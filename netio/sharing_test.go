@@ -246,15 +246,20 @@ func TestEndedLoginCanOnlyWaitForItsResponse(t *testing.T) {
 	}
 }
 
-// sharedDeadLetterView has topics of any name, all with the dead-letter topic "dead".
+// sharedDeadLetterView has topics of any name, all with the dead-letter topic "dead". That of "payroll" was once "former".
 type sharedDeadLetterView struct{ policyView }
 
-func (sharedDeadLetterView) Level() core.Level                       { return core.LevelNewest }
-func (sharedDeadLetterView) IsDeadLetterTopic(name string) bool      { return name == "dead" }
+func (sharedDeadLetterView) Level() core.Level { return core.LevelNewest }
+func (sharedDeadLetterView) HoldsDeadLetters(name string) bool {
+	return name == "dead" || name == "former"
+}
 func (sharedDeadLetterView) QueueGroups(func(*core.QueueGroup) bool) {}
 func (sharedDeadLetterView) TopicByName(name string) *core.Topic {
 	t := *testTopic
 	t.Name, t.Config.Queue.DeadLetterTopic = name, "dead"
+	if name == "former" {
+		t.Config.FormerSources = "payroll"
+	}
 	return &t
 }
 
@@ -270,6 +275,7 @@ func TestDeadLettersCannotNameOthersTopics(t *testing.T) {
 		to, source string
 		allowed    bool
 	}{{"dead", "written", true}, {"dead", "read", true}, {"dead", "payroll", false},
+		{"former", "payroll", false}, {"former", "other", true},
 		{"mirror", "payroll", true}, {proto.ScheduleTopic("dead"), "payroll", false}} {
 		for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecGzip} {
 			var b proto.BatchBuilder
