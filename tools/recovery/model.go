@@ -137,13 +137,30 @@ func (d *model) expire() {
 			}
 		}
 	}
-	for _, j := range d.jobs() {
-		switch {
-		case !d.deletesUnfinished:
-		case j.is(deadLettered) && j.certain():
-		default:
-			j.fragile = true
+	if !d.deletesUnfinished {
+		return
+	}
+	for _, g := range d.groups {
+		for _, j := range g.jobs {
+			g.expire(j)
 		}
+	}
+}
+
+// expire lets retention remove an unfinished job. One that has had an attempt can be dead-lettered instead.
+func (g *group) expire(j *job) {
+	if j.is(deadLettered) && j.certain() {
+		return
+	}
+	if j.fragile = true; g.failed != deadLettered {
+		return
+	}
+	attempted := j.attempt > 0 || j.leased
+	switch {
+	case j.may(retrying) || attempted && j.may(ready):
+		j.add(deadLettered)
+	case j.allows(retrying) || attempted && j.allows(ready):
+		j.allow(deadLettered)
 	}
 }
 
