@@ -430,6 +430,8 @@ class GroupHandlerTest extends GroupFixture {
           }
         });
     assertThat(committed(0)).isOne();
+    consumer.commitMarked();
+    assertThat(committed(0)).isOne();
     consumer.commit();
     assertThat(committed(0)).isEqualTo(3);
   }

@@ -215,6 +215,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    */
   public void commit() {
     var covered = handout.beginCommit(!member.isCurrentThread());
+    offsets.ackCollected();
     commitMarked();
     if (handout.lostUncommitted(covered)) {
       throw new MqException(

@@ -294,13 +294,19 @@ final class GroupOffsets {
             });
   }
 
+  /** Lets the next commit cover the records of successful handlers in manual mode. */
+  void ackCollected() {
+    synchronized (monitor) {
+      active().forEach(progress -> progress.collected.clear());
+    }
+  }
+
   /** Commits for the application, which waits only once for an offline partition. */
   void commitAndWait() {
     Deadline deadline = Deadline.after(cluster.settings().requestTimeout());
     Map<Progress, Long> due;
     Set<Partition> offline;
     synchronized (monitor) {
-      active().forEach(progress -> progress.collected.clear());
       due =
           active().stream()
               .filter(Progress::needsCommit)
