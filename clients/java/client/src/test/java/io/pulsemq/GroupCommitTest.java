@@ -102,7 +102,9 @@ class GroupCommitTest extends GroupFixture {
     assertThat(consumer.assignment()).hasSize(2);
     consumer.ack(records);
     await(() -> consumer.assignment().size() == 1);
-    assertThat(List.of(committed(0), committed(1))).containsExactly(1L, 1L);
+    int kept = consumer.assignment().iterator().next().number();
+    assertThat(committed(1 - kept)).isOne();
+    await(() -> committed(kept) == 1); // with the next periodic commit
   }
 
   @Test
