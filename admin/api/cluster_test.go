@@ -14,7 +14,8 @@ func TestClusterAPIAggregatesNodesAppliesChangesAndSurvivesANodeLoss(t *testing.
 	settle := func() { c.Ctl.Run("cluster health --exit-when-healthy") }
 	u.expect(`POST /topics {"name":"t","partitions":6,"replicas":3}`, "201")
 	settle()
-	u.expect("GET /overview", `200 .*"name":"t","partitions":6,`)
+	// The overview adds up each node's last sample, which can be older than the partitions' elections.
+	u.await("GET /overview", `200 .*"name":"t","partitions":6,`, `200 "leaders":[01],`)
 	u.expect("GET /brokers/3/restart", `200 {"ok":true`)
 	u.expect("GET /cluster/partitions?topic=t&limit=1&after=t,00003",
 		`200 {"items":\[{"topic":"t","partition":4,.*"next":"t,00004"`)
