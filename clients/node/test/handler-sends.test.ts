@@ -1,7 +1,7 @@
 // A handler call includes its sends, however the application treats their promises.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout } from 'node:timers/promises';
 
 import { connect, type ConsumerRecord, type Producer } from 'pulsemq';
 
@@ -149,7 +149,13 @@ for (const how of ['commitRecord', 'transact'] as const) {
       await commit(record);
       stop.abort();
     }, stop);
-    assert.equal((await client.admin.groupOffsets(how))[0]?.committed, 3n);
+    // A transaction's offset appears shortly after its commit.
+    const committed = async (): Promise<bigint | undefined> =>
+      (await client.admin.groupOffsets(how))[0]?.committed;
+    for (let i = 0; how === 'transact' && i < 1000 && (await committed()) !== 3n; i++) {
+      await setTimeout(10);
+    }
+    assert.equal(await committed(), 3n);
   });
 }
 
