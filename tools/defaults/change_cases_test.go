@@ -176,6 +176,8 @@ var balancingChanges = []change{
 	{calls: []call{
 		`pulsectl cluster unpin $jobs --execute`, `pulsectl cluster prefer-racks --undo --execute --no-wait`,
 		`pulsectl cluster balance --execute --no-wait`, `POST /cluster/balance {"execute": true}`, `pulsectl upgrade finalize --execute`}},
+	{refusal: isUp, calls: []call{
+		`pulsectl cluster drain 2 --execute --no-wait`, `POST /brokers/2/drain {"execute": true}`, `POST /brokers/2/undrain {"execute": true}`}},
 }
 
 // clusterChanges run one at a time, because they can conflict.
@@ -190,6 +192,5 @@ var clusterChanges = []change{
 	{refusal: isUp, calls: []call{
 		`pulsectl cluster abandon 2 --execute`, `pulsectl cluster replace 2 --execute`, `POST /brokers/2/replace {"execute": true}`,
 		`pulsectl cluster decommission 2 --execute`, `POST /brokers/2/decommission {"execute": true}`,
-		`pulsectl cluster drain 2 --execute --no-wait`, `POST /brokers/2/drain {"execute": true}`, `POST /brokers/2/undrain {"execute": true}`,
 		`pulsectl cluster maintenance 2 --undo --execute --no-wait`}},
 }
