@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -95,3 +97,19 @@ func (b *broker) address() string {
 }
 
 func (b *broker) kill() error { return b.running.Swap(nil).Kill() }
+
+// save copies the data directory while the broker is frozen.
+func (b *broker) save() error {
+	p := b.running.Load()
+	if err := p.Halt(); err != nil {
+		return err
+	}
+	err := exec.Command("cp", "-a", filepath.Join(b.dir, "data"), filepath.Join(b.dir, "saved")).Run()
+	return cmp.Or(err, p.Resume())
+}
+
+// restore restarts the broker on the saved data directory, so its logs lose their later messages.
+func (b *broker) restore() error {
+	data := filepath.Join(b.dir, "data")
+	return cmp.Or(b.kill(), os.RemoveAll(data), os.Rename(filepath.Join(b.dir, "saved"), data), b.start())
+}

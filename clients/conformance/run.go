@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -72,12 +73,16 @@ func (r *run) run(s scenario) (err error) {
 	return err
 }
 
-// variable is the value of $NAME: the address of a client's proxy, or a name of this run's own.
+// variable is the value of $NAME: the address or port of a client's proxy, or a name of this run's own.
 func (r *run) variable(name string) string {
 	if name == "in_an_hour" {
 		return fmt.Sprint(time.Now().Add(time.Hour).UnixMilli())
 	}
-	if o := r.objects[name]; o != nil && o.proxy != nil {
+	client, portOnly := strings.CutSuffix(name, "_port")
+	if o := r.objects[client]; o != nil && o.proxy != nil {
+		if _, port, _ := net.SplitHostPort(o.proxy.Address()); portOnly {
+			return port
+		}
 		return o.proxy.Address()
 	}
 	return cmp.Or(r.variables[name], name+r.id)

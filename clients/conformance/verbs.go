@@ -89,6 +89,10 @@ func (r *run) doBroker(verb string, f line.Fields) (err error) {
 		err = r.cluster.Nodes[f.Int("node")-1].Halt()
 	case verb == "restart" && r.broker != r.kit.shared:
 		err = cmp.Or(r.broker.kill(), r.broker.start())
+	case verb == "save" && r.broker != r.kit.shared:
+		err = r.broker.save()
+	case verb == "restore" && r.broker != r.kit.shared:
+		err = r.broker.restore()
 	default:
 		err = fmt.Errorf("this broker does not support the step %q", verb)
 	}

@@ -224,6 +224,9 @@ func (g *group) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 		return nil, g.member.Commit(ctx)
 	case "ack":
 		return nil, g.ack(f)
+	case "leave":
+		g.loop.leave()
+		return nil, nil
 	case "handle":
 		g.handle(f)
 		return nil, nil
@@ -255,7 +258,14 @@ func (g *group) ack(f line.Fields) error {
 }
 
 func (g *group) handle(f line.Fields) {
-	forward := g.adapter.forwarder(f)
+	send := g.adapter.forwarder(f)
+	forward := func(ctx context.Context, r *pulsemq.Record) error {
+		err := send(ctx, r)
+		if f.Has("ack") {
+			g.member.Ack(r)
+		}
+		return err
+	}
 	g.handling.start(func(ctx context.Context) error {
 		if !f.Has("batches") {
 			return g.member.Handle(ctx, forward)

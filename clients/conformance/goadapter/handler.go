@@ -36,6 +36,11 @@ func (a *Adapter) forwarder(f line.Fields) func(context.Context, *pulsemq.Record
 	p := via.(*producer)
 	return func(ctx context.Context, r *pulsemq.Record) error {
 		m := &pulsemq.Message{Topic: f["to"], Value: r.Value}
+		if f.Has("give_up_after") {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, f.Duration("give_up_after"))
+			defer cancel()
+		}
 		if f.Has("observe") {
 			_, _ = p.Send(ctx, m) // the handler swallows the error
 			return nil
