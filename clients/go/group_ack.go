@@ -67,6 +67,7 @@ func (g *GroupConsumer) partOf(r *Record) *groupPart {
 // already given them back. The caller must hold the lock.
 func (g *GroupConsumer) finish(p *groupPart, base, next int64) {
 	if p != nil && !p.acks.rewind && p.open.remove(base, next) {
+		p.progressed = true
 		p.advance()
 		g.atHand.moved.fire()
 	}
@@ -75,9 +76,9 @@ func (g *GroupConsumer) finish(p *groupPart, base, next int64) {
 // isBusy reports whether the application is expected to finish some of the partition's messages.
 func (p *groupPart) isBusy() bool { return !p.open.isEmpty() && !p.acks.rewind }
 
-// firstOpen returns the position of the first open message, or the read position if there is none.
+// firstOpen returns the position of the first open message, or the read position if no message before it is open.
 func (p *groupPart) firstOpen() handedOut {
-	if p.open.isEmpty() {
+	if p.open.isEmpty() || p.sought && p.read.offset < p.open.first() {
 		return p.read
 	}
 	return handedOut{p.open.first(), p.open.ranges[0].before}
@@ -101,9 +102,12 @@ func (p *groupPart) deliver(t *taken, from, to int, since time.Duration) {
 		for n < len(records) && records[n].Offset == first.Offset+int64(n) && records[n].LeaderEpoch == first.LeaderEpoch {
 			n++
 		}
-		r := openRange{base: first.Offset, next: first.Offset + int64(n), before: -1, epoch: first.LeaderEpoch, since: since}
+		r := openRange{base: first.Offset, next: first.Offset + int64(n), before: -1, epoch: first.LeaderEpoch, since: since, moves: p.moves}
 		if p.read.offset == r.base {
 			r.before = p.read.epoch
+		}
+		if p.open.hasFrom(r.base) { // a seek went back before calls that wait for their sends
+			p.open.remove(r.base, r.next)
 		}
 		p.open.add(r)
 		p.read, p.delivered, records = handedOut{r.next, r.epoch}, r.next, records[n:]
@@ -113,12 +117,12 @@ func (p *groupPart) deliver(t *taken, from, to int, since time.Duration) {
 	}
 }
 
-// moveTo forgets the open messages without finishing them, because reading continues at another position.
-func (p *groupPart) moveTo(at handedOut) {
+// moveTo forgets the open messages in [base, next) without finishing them, because reading continues at another position.
+func (p *groupPart) moveTo(at handedOut, base, next int64) {
 	if o := p.acks.open; o != nil && o.unfinished == nil && p.open.hasBelow(o.offset) {
 		o.unfinished = errSkippedByTransaction(p)
 	}
-	p.open.clear()
+	p.open.remove(base, next)
 	p.acks.held.remove(at.offset, math.MaxInt64)
 	p.read, p.delivered = at, min(p.delivered, at.offset)
 	p.moves++
@@ -141,7 +145,7 @@ func (g *GroupConsumer) giveAllBack() {
 // rewindTo fetches a partition's messages again, because the application may have changed those that it got. The caller
 // must hold the lock.
 func (g *GroupConsumer) rewindTo(p *groupPart, at handedOut) {
-	p.moveTo(at)
+	p.moveTo(at, 0, math.MaxInt64)
 	g.reader.rewind(p.key, at.offset)
 	g.atHand.moved.fire()
 }
@@ -159,6 +163,7 @@ func (g *GroupConsumer) firstBusy() (oldest *groupPart) {
 // failUnacked gives all open messages back, and returns the error for the first one of p. The caller must hold the lock.
 func (g *GroupConsumer) failUnacked(p *groupPart, when string) error {
 	defer g.giveAllBack()
+	g.slowDown()
 	advice := adviceGroup
 	if !g.config.isManual() {
 		advice += adviceManual
@@ -202,10 +207,11 @@ func (g *GroupConsumer) stamp(now time.Time) time.Duration {
 
 // These are the fixes that an ErrUnfinished suggests.
 const (
-	adviceGroup       = "Add group.Ack(record) or group.AckBatch(records) after you process or skip it, or use group.Handle"
-	adviceManual      = ". To ack later, as with goroutines, set GroupAutoCommit(0)"
-	adviceTransaction = "Add tx.AckRecord(group, record) for each message"
-	adviceWorker      = "Add job.Ack() after your work, or use worker.Handle"
+	adviceGroup         = "Add group.Ack(record) or group.AckBatch(records) after you process or skip it, or use group.Handle"
+	adviceManual        = ". To ack later, as with goroutines, set GroupAutoCommit(0)"
+	adviceTransaction   = "Add tx.AckRecord(group, record) for each message"
+	adviceHandlerFailed = "Handle returns the cause"
+	adviceWorker        = "Add job.Ack() after your work, or use worker.Handle"
 )
 
 // errUnacked returns an ErrUnfinished for a message.

@@ -156,7 +156,7 @@ func (g *GroupConsumer) finished(ctx context.Context, drain, inHandler bool) boo
 	defer g.mu.Unlock()
 	return g.atHand.moved.waitWhile(ctx, &g.mu, func() bool {
 		h := &g.atHand
-		return len(h.turns)+len(h.hung) > callers || h.waiting > 0 || h.looping || drain && (h.commits > 0 || g.awaitsAcks())
+		return len(h.turns)+len(h.hung) > callers || h.waiting.count > 0 || h.looping || drain && (h.commits > 0 || g.awaitsAcks())
 	})
 }
 

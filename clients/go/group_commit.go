@@ -21,13 +21,17 @@ import (
 // message. That message is redelivered. Commit returns [ErrStaleEpoch] if a partition has been revoked or lost, in which case
 // another consumer may process the same messages.
 //
-// While Handle or HandleBatches runs, Commit includes only the messages whose handlers have finished. To commit
-// from inside a handler, use [GroupConsumer.CommitRecord]. In a rebalance callback, Commit acks nothing, because your loop
-// may still be working on its last read.
+// While Handle or HandleBatches runs, Commit includes only the messages whose handlers have succeeded. It first waits for
+// their sends, unless it is called from a send's callback. To commit a handler's own message, ack it first or use
+// [GroupConsumer.CommitRecord]. In a rebalance callback, Commit acks nothing, because your loop may still be working on its last read.
 func (g *GroupConsumer) Commit(ctx context.Context) error {
 	defer g.committing()()
 	inCallback := g.callbacks.isCaller()
 	g.mu.Lock()
+	if err := g.awaitReturnedCalls(ctx); err != nil {
+		g.mu.Unlock()
+		return err
+	}
 	h := &g.atHand
 	failed := slices.Clone(h.astray)
 	h.alive()
@@ -97,6 +101,7 @@ func (g *GroupConsumer) ackForCommit(ctx context.Context, r *Record) (commit, er
 	}
 	if p.open.hasBelow(r.Offset) {
 		err := errUnacked(key, p.open.first(), "before the commit of a later message", adviceGroup)
+		g.slowDown()
 		if g.giveBack(p); !g.atHand.handling {
 			g.giveAllBack()
 		}
@@ -104,6 +109,7 @@ func (g *GroupConsumer) ackForCommit(ctx context.Context, r *Record) (commit, er
 	}
 	replaced := p.truncated && p.open.firstOfOtherEpoch(r.Offset, r.Offset+1, r.LeaderEpoch) == r.Offset
 	if !replaced && p.open.remove(r.Offset, r.Offset+1) { // also after an abort, to skip the record
+		p.progressed = true
 		p.advance()
 	}
 	switch {
@@ -115,28 +121,21 @@ func (g *GroupConsumer) ackForCommit(ctx context.Context, r *Record) (commit, er
 	return commit{}, errUnacked(key, r.Offset, "before its partition was rewound", adviceGroup)
 }
 
-// awaitEarlierCalls waits for the sends of the handler calls before an offset. Their messages are still open, but the
-// application has done its part. The caller must hold the lock.
-func (g *GroupConsumer) awaitEarlierCalls(ctx context.Context, p *groupPart, offset int64) error {
-	if !g.atHand.moved.waitWhile(ctx, &g.mu, func() bool { return p.waiting > 0 && p.open.hasBelow(offset) }) {
-		return ctx.Err()
-	}
-	return nil
-}
-
 // CommitOffset commits exactly the given offset. Pass the offset of the next message to process.
 // This finishes all earlier messages of the partition, even those that are not acked. It
 // fails without changing anything if the offset is out of range or the group has already committed
 // a later one. To rewind a group, use [Admin.SeekGroup].
+//
+// Like Commit, it first waits for the sends of earlier handler calls. It returns [ErrUnfinished] if one of those calls has failed.
 func (g *GroupConsumer) CommitOffset(ctx context.Context, topic string, partition uint32,
 	offset int64) error {
 	defer g.committing()()
 	if offset < 0 {
 		return ErrInvalidRequest.Errorf("offset %d is negative", offset)
 	}
-	c, ok := g.commitOf(partKey{topic, partition}, offset, -1)
-	if !ok {
-		return notAssigned(topic, partition)
+	c, err := g.commitOf(ctx, partKey{topic, partition}, offset)
+	if err != nil {
+		return err
 	}
 	at, err := g.commitExactly(ctx, c)
 	if err == nil && at != offset {
@@ -160,16 +159,29 @@ func (g *GroupConsumer) committing() (over func()) {
 	}
 }
 
-// commitOf builds a manual commit. It returns false if the member does not own the partition.
-func (g *GroupConsumer) commitOf(key partKey, offset int64, epoch int32) (commit, bool) {
+// commitOf builds the commit of an offset, once the handler calls before it have succeeded.
+func (g *GroupConsumer) commitOf(ctx context.Context, key partKey, offset int64) (commit, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.atHand.alive()
 	p := g.owned[key]
 	if p == nil {
-		return commit{}, false
+		return commit{}, notAssigned(key.topic, key.number)
 	}
-	return commit{key: key, owner: p.owner, offset: offset, epoch: epoch}, true
+	returned := offset
+	if running := g.runningCall(p); running.part != nil {
+		returned = min(offset, running.base)
+	}
+	if g.atHand.handling && p.open.hasBelow(returned) && !inSendCallback() {
+		moves := p.moves
+		if err := g.awaitEarlierCalls(ctx, p, returned); err != nil {
+			return commit{}, err
+		}
+		if at := p.firstOpen(); at.offset < returned && (p.open.hasBelow(returned) || p.moves != moves) {
+			return commit{}, errUnacked(key, at.offset, "by its handler", adviceHandlerFailed)
+		}
+	}
+	return commit{key: key, owner: p.owner, offset: offset, epoch: -1}, nil
 }
 
 // astray returns the error that explains why a partition's records cannot be committed. The caller
@@ -216,6 +228,7 @@ func (p *groupPart) finishBelow(at handedOut) {
 	if at.offset > p.processed {
 		p.processed, p.epoch = at.offset, at.epoch
 	}
+	p.progressed = true
 	if p.open.remove(0, at.offset) {
 		p.advance()
 	}

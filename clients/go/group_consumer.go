@@ -94,6 +94,7 @@ type groupPart struct {
 	paused      bool // by GroupOnAssigned
 	leaving     bool // the partition is being released
 	offline     bool // the last commit gave up waiting for a leader
+	progressed  bool // a record was finished since the last ErrUnfinished
 	revoked     bool // GroupOnRevoked was called
 }
 
@@ -102,7 +103,11 @@ func (p *groupPart) hasUncommitted() bool { return p.delivered > max(p.committed
 
 // groupPlace returns the member's position in the partition, for status reports and callbacks.
 func (p *groupPart) groupPlace(key partKey) GroupPartition {
-	return GroupPartition{key.topic, key.number, max(p.processed, p.began)}
+	at := max(p.processed, p.began)
+	if p.open.hasBelow(at) { // a seek has passed calls that wait for their sends
+		at = p.open.first()
+	}
+	return GroupPartition{key.topic, key.number, at}
 }
 
 // ErrNoOffset means that the group has no committed offset for a partition. It occurs only with
@@ -187,6 +192,8 @@ func (g *GroupConsumer) waitsFor() string {
 // that. The next commit still covers the finished messages before the new position.
 //
 // Seek discards the partition's messages that are not acked, without finishing them. If it fails, they are redelivered.
+// It keeps the messages of handler calls that have returned and wait for their sends. No commit passes those until
+// the sends are stored, and they are redelivered if a send fails.
 func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32, to Start) error {
 	key := partKey{topic, partition}
 	g.mu.Lock()
@@ -205,8 +212,8 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	g.seeks++
 	finished := p.finished()
 	unfinished, hasOpen := p.firstOpen(), !p.open.isEmpty()
-	p.moveTo(unfinished)
-	acks := p.acks
+	undelivered := g.discardForSeek(p)
+	acks, moves := p.acks, p.moves
 	p.processed, p.began, p.acks, p.sought = -1, -1, groupAcks{}, true
 	g.mu.Unlock()
 	err := g.reader.assign(ctx, topic, []uint32{partition}, to, true)
@@ -215,6 +222,11 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	defer g.event()
 	g.seeks--
 	g.atHand.moved.fire()
+	if err == nil && p.moves != moves && p.read.offset < min(undelivered, g.reader.positionOf(key)) && g.owned[key] == p {
+		g.rewindTo(p, p.read) // an earlier call has failed in the meantime
+		p.restore(finished, p.read.offset)
+		return nil
+	}
 	if err != nil {
 		if acks.held.hasBelow(unfinished.offset) { // its transaction may still abort
 			unfinished, hasOpen = handedOut{acks.held.first(), -1}, true
@@ -233,6 +245,20 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	}
 	p.began, p.read = position, handedOut{position, -1}
 	return nil
+}
+
+// discardForSeek forgets the open records, except those of handler calls that have returned. It returns the offset up to which
+// a commit may go during the seek. The caller must hold the lock.
+func (g *GroupConsumer) discardForSeek(p *groupPart) int64 {
+	switch running := g.runningCall(p); {
+	case !g.atHand.handling:
+		p.moveTo(p.firstOpen(), 0, math.MaxInt64)
+	case p.open.hasFrom(running.base) && running.part != nil:
+		p.moveTo(handedOut{running.base, -1}, running.base, running.next)
+	default:
+		p.moveTo(p.read, 0, 0)
+	}
+	return p.read.offset
 }
 
 // lowestOffset returns how far back a failed seek could have gone, or -1 if that is unknown. The application may have
@@ -260,7 +286,7 @@ func (p *groupPart) restore(finished handedOut, position int64) {
 	if position < finished.offset {
 		finished = handedOut{position, -1}
 	}
-	if p.processed < 0 {
+	if p.processed < 0 || p.processed > position {
 		p.processed, p.epoch = finished.offset, finished.epoch
 	}
 }

@@ -107,7 +107,7 @@ func (l *handlerLoop) start() <-chan struct{} {
 		running.Wait()
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.atHand.moved.waitWhile(context.Background(), &g.mu, func() bool { return g.atHand.waiting > 0 })
+		g.atHand.moved.waitWhile(context.Background(), &g.mu, func() bool { return g.atHand.waiting.count > 0 })
 	}()
 	return over
 }
@@ -275,7 +275,7 @@ func (l *handlerLoop) sendsEnded(calls []*callSends) {
 			g.finishCall(sends.records)
 		}
 		sends.records.part.waiting--
+		g.atHand.waiting.remove(sends.ticket)
 	}
-	g.atHand.waiting -= len(calls)
 	g.atHand.moved.fire()
 }

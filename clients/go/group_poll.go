@@ -18,7 +18,9 @@ type atHand struct {
 	born time.Time     // the start of the clock for delivery times
 	due  time.Duration // on that clock, no open message is overdue earlier; 0 if none can be
 
-	waiting  int                      // handler calls that have returned, and wait for their sends
+	backoff readBackoff
+
+	waiting  waitingCalls
 	handling bool                     // Handle or HandleBatches is running
 	turns    map[partKey]*handlerTurn // the partitions whose records a handler has
 	hung     map[partKey]*handlerTurn // canceled, overdue turns that keep a slot, but no longer their partition
@@ -179,8 +181,13 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 		if paced {
 			most = min(most, g.atHand.size.most)
 		}
-		blocked := g.seeks > 0 || time.Now().After(g.expires)
+		now := time.Now()
+		blocked, backoff := g.seeks > 0 || now.After(g.expires), g.atHand.backoff.remaining(now)
 		g.mu.Unlock()
+		if backoff > 0 {
+			g.awaitEvent(ctx, backoff)
+			continue
+		}
 		if blocked {
 			_ = waitFor(ctx, g.events) // until the seek ends, a heartbeat succeeds, or the member rejoins
 			continue

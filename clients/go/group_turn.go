@@ -18,8 +18,8 @@ type handlerTurn struct {
 	cancel context.CancelCauseFunc
 
 	began   time.Time
-	since   time.Time // when the current call began
-	current callRecords
+	since   time.Time   // when the current call began
+	current callRecords // zero between calls
 	// void is set by a cancellation. The current call's success then doesn't count.
 	void   bool
 	warned bool // that it is its partition's second hung call
@@ -127,6 +127,7 @@ func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
 // hold the lock.
 func (g *GroupConsumer) endCall(turn *handlerTurn, pending *callSends) {
 	c := turn.current
+	turn.current = callRecords{}
 	if turn.void {
 		c.next = c.base
 	}
@@ -134,21 +135,37 @@ func (g *GroupConsumer) endCall(turn *handlerTurn, pending *callSends) {
 		g.finishCall(c)
 		return
 	}
-	pending.records = c
+	pending.records, pending.ticket = c, g.atHand.waiting.add()
 	c.part.waiting++
-	g.atHand.waiting++
 }
 
-// finishCall finishes a call's records, unless a seek or a rewind has discarded them. The caller must hold the lock.
+// runningCall returns the records of the partition's running handler call. Their part is nil if there is none. The caller
+// must hold the lock.
+func (g *GroupConsumer) runningCall(p *groupPart) callRecords {
+	if turn := g.atHand.turns[p.key]; turn != nil && turn.current.part == p && turn.current.moves == p.moves {
+		return turn.current
+	}
+	return callRecords{}
+}
+
+// finishCall finishes a call's records, except those that have been discarded or delivered again. The caller must hold the lock.
 func (g *GroupConsumer) finishCall(c callRecords) {
 	p := c.part
-	if p.moves != c.moves || p.acks.rewind {
+	if p.moves == c.moves {
+		g.finishHandled(p, c.base, c.next)
 		return
 	}
-	if g.config.isManual() {
-		p.collect(c.base, c.next)
+	for r, ok := p.open.findDelivered(c.base, c.next, c.moves); ok; r, ok = p.open.findDelivered(r.next, c.next, c.moves) {
+		g.finishHandled(p, r.base, r.next)
 	}
-	g.finish(p, c.base, c.next)
+}
+
+// finishHandled finishes records whose handler has succeeded. The caller must hold the lock.
+func (g *GroupConsumer) finishHandled(p *groupPart, base, next int64) {
+	if g.config.isManual() && !p.acks.rewind {
+		p.collect(base, next)
+	}
+	g.finish(p, base, next)
 }
 
 // giveCallBack rewinds the partition of a failed call. If earlier calls still wait for their sends, the end of the loop

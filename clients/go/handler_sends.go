@@ -40,6 +40,7 @@ type callSends struct {
 	failure atomic.Pointer[sendFailure] // nil unless a send has failed, and nobody has received its error
 	waiter  sendsWaiter                 // set when the handler returns
 	records callRecords                 // of a group's call, so that all calls of a loop can share a waiter
+	ticket  uint64                      // of a group's call; see waitingCalls
 }
 
 // sendsWaiter is told when all sends of some calls have ended. It must not block, because it may run on a producer's
@@ -122,6 +123,20 @@ func (s *callSends) fail(p *Producer, topic string, err error) {
 		s.failure.CompareAndSwap(nil, &sendFailure{producer: p, topic: topic, err: err})
 	}
 	s.failure.Load().messages.Add(1)
+}
+
+// abandon keeps a send in its call after the handler has stopped waiting for it. The producer's buffer bounds these goroutines.
+func (s *callSends) abandon(p *Producer, topic string, w *sendWait) {
+	if s == nil {
+		return
+	}
+	s.state.Add(1)
+	go func() {
+		if <-w.done; w.err != nil {
+			s.fail(p, topic, w.err)
+		}
+		s.endSend()
+	}()
 }
 
 // endSend records that a send has its result. It does nothing if s is nil.

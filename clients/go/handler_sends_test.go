@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -115,5 +116,109 @@ func TestFlushReportsAFailedSendOfAJobThatItsHandlerHasAcked(t *testing.T) {
 		if err := p.Flush(within(b)); !errors.Is(err, ErrNotAllowed) {
 			b.Errorf("Flush returned %v, want the send's error", err)
 		}
+	})
+}
+
+// seekAtSecond runs a handler that sends for offset 0, and seeks when it first gets offset 1.
+func (b *bubble) seekAtSecond(to int64) (g *GroupConsumer, result <-chan error) {
+	store(b.broker, "t", 0, 1, CompressionNone, "a", "b", "c", "d")
+	g = b.group(GroupAutoCommit(100 * time.Millisecond))
+	p, sought := b.slowProducer(), false
+	return g, handleInBackground(b.Context(), g, func(ctx context.Context, r *Record) error {
+		switch {
+		case sought:
+			return nil
+		case r.Offset == 0:
+			return p.SendAsync(ctx, &Message{Topic: "out"}, nil)
+		}
+		sought = true
+		return g.Seek(ctx, "t", 0, StartOffset(to))
+	})
+}
+
+func TestASeekKeepsAnEarlierCallOpenUntilItsSendIsStored(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		g, _ := b.seekAtSecond(3)
+		if time.Sleep(500 * time.Millisecond); b.committed.Load() != 0 || g.Assignment()[0].Offset != 0 {
+			b.Errorf("got the commit %d and %v, want offset 0 while the send is pending", b.committed.Load(), g.Assignment())
+		}
+		b.wantCommitted(4)
+	})
+}
+
+func TestASendThatFailsAfterASeekRedeliversItsMessage(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.reject(ErrNotAllowed, proto.CommandProduce)
+		g, result := b.seekAtSecond(3)
+		if err := <-result; !errors.Is(err, ErrNotAllowed) {
+			b.Fatalf("got %v, want the send's error", err)
+		}
+		b.wantCommitted(0)
+		b.poll(g, 0)
+	})
+}
+
+func TestAnEarlierCallDoesNotFinishALaterDelivery(t *testing.T) {
+	r := newAckRig(1)
+	r.g.atHand.handling, r.p.sought = true, true
+	r.read()
+	earlier := callRecords{r.p, 0, 1, r.p.moves}
+	r.g.discardForSeek(r.p)
+	r.t.through = 0
+	r.read()
+	if r.g.finishCall(earlier); r.p.processed != 0 {
+		t.Errorf("got the offset %d after the earlier call, want 0", r.p.processed)
+	}
+	if r.g.finishCall(callRecords{r.p, 0, 1, r.p.moves}); r.p.processed != 1 {
+		t.Errorf("got the offset %d after the later call, want 1", r.p.processed)
+	}
+}
+
+func TestACommitWaitsOnlyForTheCallsThatHaveReturned(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		store(b.broker, "t", 0, 1, CompressionNone, slices.Repeat([]string{"x"}, 20)...)
+		g, p := b.group(GroupAutoCommit(0)), b.slowProducer()
+		handleInBackground(b.Context(), g, func(ctx context.Context, _ *Record) error {
+			time.Sleep(400 * time.Millisecond)
+			return p.SendAsync(ctx, &Message{Topic: "out"}, nil)
+		})
+		time.Sleep(500 * time.Millisecond)
+		if b.must(g.Commit(b.Context())); b.committed.Load() != 1 {
+			b.Errorf("got the committed offset %d, want 1", b.committed.Load())
+		}
+		b.must(g.Close(b.Context()))
+	})
+}
+
+func TestACommitInASendCallbackDoesNotWaitForItself(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 1, 10)
+		g, p := b.group(GroupAutoCommit(0)), b.slowProducer()
+		handleInBackground(b.Context(), g, func(ctx context.Context, r *Record) error {
+			return p.SendAsync(ctx, &Message{Topic: "out"}, func(Result, error) {
+				if err := errors.Join(g.Commit(b.Context()), g.CommitOffset(b.Context(), "t", 0, 1)); err != nil {
+					b.Error(err)
+				}
+			})
+		})
+		b.wantCommitted(1)
+	})
+}
+
+func TestCommitOffsetDoesNotPassACallWhoseSendFails(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		store(b.broker, "t", 0, 1, CompressionNone, "a", "b")
+		g, p := b.group(), b.slowProducer()
+		b.reject(ErrNotAllowed, proto.CommandProduce)
+		var commit error
+		_ = g.Handle(b.Context(), func(ctx context.Context, r *Record) error {
+			if r.Offset == 0 {
+				return p.SendAsync(ctx, &Message{Topic: "out"}, nil)
+			}
+			commit = g.CommitOffset(ctx, "t", 0, 2)
+			return commit
+		})
+		b.wantUnfinished(commit, "offset 0")
+		b.wantCommitted(0)
 	})
 }

@@ -12,6 +12,7 @@ type openRange struct {
 	before     int32         // leader epoch of the message at base-1; -1 if unknown
 	epoch      int32         // leader epoch of the messages
 	since      time.Duration // when they were delivered, on the consumer's clock; 0 unless it is in manual mode
+	moves      int           // the partition's count of seeks and rewinds at that time
 }
 
 // openSet holds a partition's messages that were delivered and are not finished. Its ranges are sorted, not empty, and
@@ -54,6 +55,20 @@ func (s *openSet) find(offset int64) (openRange, bool) {
 	return r, true
 }
 
+// findDelivered returns the first range in [base, next) that was delivered after the given number of moves.
+func (s *openSet) findDelivered(base, next int64, moves int) (openRange, bool) {
+	for _, r := range s.ranges[s.search(base):] {
+		if max(r.base, base) >= next {
+			break
+		}
+		if r.moves == moves {
+			r.next = min(r.next, next)
+			return r.from(base), true
+		}
+	}
+	return openRange{}, false
+}
+
 // firstOfOtherEpoch returns the first offset in [base, next) whose message has another leader epoch, or else next. After a log
 // truncation, that message has replaced the one with the given epoch.
 func (s *openSet) firstOfOtherEpoch(base, next int64, epoch int32) int64 {
@@ -83,7 +98,7 @@ func (s *openSet) add(r openRange) {
 		i = s.search(r.base)
 	}
 	if i > 0 {
-		if last := &s.ranges[i-1]; last.next == r.base && last.epoch == r.epoch && last.since == r.since {
+		if last := &s.ranges[i-1]; last.next == r.base && last.epoch == r.epoch && last.since == r.since && last.moves == r.moves {
 			last.next = r.next
 			return
 		}

@@ -24,7 +24,7 @@ func TestOpenSetMatchesAModel(t *testing.T) {
 					t.Fatalf("seed %d: removing [%d, %d) returned %t", seed, base, next, got)
 				}
 			} else if _, has := model[base]; !has {
-				model[base] = openRange{base, base + 1, epochOf(base - 1), epochOf(base), time.Duration(random.IntN(8) / 7)}
+				model[base] = openRange{base, base + 1, epochOf(base - 1), epochOf(base), time.Duration(random.IntN(8) / 7), 0}
 				set.add(model[base])
 			}
 			for offset := range int64(offsets) {
