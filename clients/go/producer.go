@@ -109,9 +109,10 @@ var sendWaits = sync.Pool{New: func() any {
 }}
 
 // Send sends a message and waits for its result. If ctx is done first, Send returns the error of
-// ctx, and the message may still be stored.
+// ctx, and the message may still be stored. A handler call then waits for that result, as after [Producer.SendAsync].
 func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
-	defer beginSend(ctx).endSend()
+	call := beginSend(ctx)
+	defer call.endSend()
 	w := sendWaits.Get().(*sendWait)
 	if err := p.submit(ctx, m, receiver{done: w.report, waits: true}); err != nil {
 		sendWaits.Put(w)
@@ -125,6 +126,7 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 		return result, err
 	case <-ctx.Done():
 		// Don't recycle w: its result has yet to arrive.
+		call.abandon(p, m.Topic, w)
 		return Result{}, markMaybeStored(fmt.Errorf("pulsemq: the message is not acknowledged yet and may still be stored: %w",
 			ctx.Err()))
 	}
