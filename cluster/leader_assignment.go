@@ -273,6 +273,7 @@ func (m *Metadata) partitionsAssignLeaders(c *PartitionsAssignLeaders, change *C
 				target = nil
 			}
 			p.LeaderEpoch, p.Leader, p.Voters = i.Epoch, i.Leader, voters
+			m.leadersEpoch = m.epoch
 			m.setTransition(i.Partition, a.Base, target)
 			return true
 		})

@@ -49,6 +49,10 @@ func TestLeaderAssignments(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		_, assigns := step.command.(*PartitionsAssignLeaders)
+		if announced := m.View().LeadersEpoch() == m.Epoch(); announced != (assigns && step.changes) {
+			t.Errorf("step %d: announced a new leader: %v", i, announced)
+		}
 		if step.changes != slices.Equal(change.Partitions, []core.PartitionID{p}) {
 			t.Errorf("step %d changed partitions %v", i, change.Partitions)
 		}

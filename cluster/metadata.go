@@ -57,6 +57,7 @@ type Metadata struct {
 	changed      uint64 // the epoch of the last command that needs an upload, or 0; it is not stored
 	layoutEpoch  uint64 // see LayoutEpoch; it is not stored
 	repinEpoch   uint64 // see RepinEpoch; it is not stored
+	leadersEpoch uint64 // see core.View; it is not stored
 	// restoredEpoch is the highest leader epoch that a restore from the bucket has set, or 0.
 	restoredEpoch core.LeaderEpoch
 

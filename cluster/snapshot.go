@@ -157,6 +157,7 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.U64()
+	fresh.leadersEpoch = fresh.epoch
 	fresh.ids.next = core.PartitionID(r.U64())
 	if fresh.ids.striped() {
 		fresh.ids.hashedEnd = core.PartitionID(r.U64())

@@ -29,6 +29,7 @@ func (m *Metadata) View() core.View {
 }
 
 func (v *view) Epoch() uint64          { return v.state.epoch }
+func (v *view) LeadersEpoch() uint64   { return v.state.leadersEpoch }
 func (v *view) ClusterID() string      { return v.state.ClusterID() }
 func (v *view) Level() core.Level      { return v.state.FeatureLevel() }
 func (v *view) Brokers() []core.Broker { return v.brokers }

@@ -8,6 +8,8 @@ import "strings"
 type View interface {
 	// Epoch rises with every metadata change.
 	Epoch() uint64
+	// LeadersEpoch is the epoch of the last change of a partition's leader, or a later one. It is at most Epoch.
+	LeadersEpoch() uint64
 	ClusterID() string
 	// Level returns the finalized feature level. Formats of higher levels must not be written.
 	Level() Level

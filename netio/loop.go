@@ -138,7 +138,7 @@ func (l *loop) turn() {
 // turnInline writes a shard's responses on another thread, while the loop sleeps. It declines if
 // connections are waiting to resume or for their tick, because that work can take long.
 func (l *loop) turnInline() bool {
-	if len(l.reactor.blocked) > 0 || len(l.reactor.waiting) > 0 || l.reactor.unticked > 0 {
+	if len(l.reactor.blocked) > 0 || len(l.reactor.waiting) > 0 || l.reactor.unticked > 0 || l.reactor.hasLeaderNews() {
 		return false
 	}
 	began := l.reactor.clock.Monotonic()

@@ -34,6 +34,7 @@ type Reactor struct {
 	view  core.View // the latest metadata at the current event
 	phase Phase
 	auth  authState
+	news  leaderNews
 
 	missing  missingTopics
 	rejected rejectedLogins

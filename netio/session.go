@@ -18,7 +18,7 @@ type Session interface {
 
 	// Tick lets the session check the time (Reactor.Uptime), the shutdown phase (Reactor.Phase),
 	// and whether its client is reading (Conn.Slow). It is called about ten times a second, and
-	// when either of the last two changes.
+	// when either of the last two or Reactor.AnnouncedLeaders changes.
 	Tick()
 
 	// Resume signals that blocked work can resume: the socket has accepted all output, or the turn

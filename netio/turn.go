@@ -66,6 +66,8 @@ func (r *Reactor) Flush() (wait int64) {
 		return blockedPollInterval
 	case len(r.blocked) > 0:
 		return blockedPollInterval << min(r.blockedPolls, blockedPollShiftMax)
+	case r.hasLeaderNews():
+		return max(r.news.pauseUntil-r.now, blockedPollInterval)
 	}
 	return 0
 }
@@ -73,6 +75,7 @@ func (r *Reactor) Flush() (wait int64) {
 // Turn delivers responses from the rings, retries blocked work, and returns the result of Flush.
 func (r *Reactor) Turn() (wait int64) {
 	r.beginEvent()
+	r.announceLeaders()
 	if r.unticked > 0 {
 		r.tickConnections()
 	}

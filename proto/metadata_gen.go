@@ -56,6 +56,9 @@ type MetadataRequest struct {
 	// True to fail instead of omitting a topic that the node has not heard of. It needs a controller, and is ignored
 	// unless selection is 0. (Tag 0; omitted if 0.)
 	Complete bool
+	// The `metadata_epoch` at which the client has read its topics. If it is not 0, the request waits for a later
+	// change of any leader. (Tag 1; omitted if 0.)
+	WatchEpoch uint64
 }
 
 // size is the number of bytes that append writes.
@@ -70,6 +73,9 @@ func (m *MetadataRequest) size() int {
 	n += sizeBytes(len(m.Cursor))
 	if m.Complete {
 		n += sizeTag(0, 1)
+	}
+	if m.WatchEpoch != 0 {
+		n += sizeTag(1, 8)
 	}
 	return n
 }
@@ -91,6 +97,10 @@ func (m *MetadataRequest) append(b []byte) []byte {
 	if m.Complete {
 		b = appendTag(b, countAt, 0, 1)
 		b = appendBool(b, m.Complete)
+	}
+	if m.WatchEpoch != 0 {
+		b = appendTag(b, countAt, 1, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.WatchEpoch))
 	}
 	return b
 }
@@ -115,11 +125,14 @@ func (m *MetadataRequest) decode(r *reader) {
 	m.Cursor = r.bytes("metadata_request.cursor")
 	m.PageTopicsMax = r.u32("metadata_request.page_topics_max")
 	m.Complete = false
+	m.WatchEpoch = 0
 	tags := r.tags("metadata_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.Complete = r.bool("metadata_request.complete")
+		case 1:
+			m.WatchEpoch = r.u64("metadata_request.watch_epoch")
 		default:
 			tags.skip(r)
 		}
@@ -162,6 +175,12 @@ type MetadataResponse struct {
 	// derive their own failover timing from the latest value. Absent on a standalone broker and in a cluster below
 	// feature level 14. (Tag 0; omitted if 0.)
 	FailureTimeoutMs uint32
+	// The nodes that have stopped responding to this node without closing their connections. It is present only in
+	// the response to a watch. (Tag 1; omitted if empty.)
+	SilentNodes []uint32
+	// True in the response to a watch if no leader has changed after `watch_epoch`, so the client need not read its
+	// topics again. (Tag 2; omitted if 0.)
+	SameLeaders bool
 }
 
 // size is the number of bytes that append writes.
@@ -179,6 +198,15 @@ func (m *MetadataResponse) size() int {
 	n += sizeBytes(len(m.Cursor))
 	if m.FailureTimeoutMs != 0 {
 		n += sizeTag(0, 4)
+	}
+	if len(m.SilentNodes) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.SilentNodes)))
+		body += 4 * len(m.SilentNodes)
+		n += sizeTag(1, body)
+	}
+	if m.SameLeaders {
+		n += sizeTag(2, 1)
 	}
 	return n
 }
@@ -200,6 +228,20 @@ func (m *MetadataResponse) append(b []byte) []byte {
 	if m.FailureTimeoutMs != 0 {
 		b = appendTag(b, countAt, 0, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.FailureTimeoutMs))
+	}
+	if len(m.SilentNodes) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.SilentNodes)))
+		body += 4 * len(m.SilentNodes)
+		b = appendTag(b, countAt, 1, body)
+		b = binary.AppendUvarint(b, uint64(len(m.SilentNodes)))
+		for i := range m.SilentNodes {
+			b = binary.BigEndian.AppendUint32(b, uint32(m.SilentNodes[i]))
+		}
+	}
+	if m.SameLeaders {
+		b = appendTag(b, countAt, 2, 1)
+		b = appendBool(b, m.SameLeaders)
 	}
 	return b
 }
@@ -224,11 +266,23 @@ func (m *MetadataResponse) decode(r *reader) {
 	}
 	m.Cursor = r.bytes("metadata_response.cursor")
 	m.FailureTimeoutMs = 0
+	m.SilentNodes = m.SilentNodes[:0]
+	m.SameLeaders = false
 	tags := r.tags("metadata_response")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.FailureTimeoutMs = r.u32("metadata_response.failure_timeout_ms")
+		case 1:
+			m.SilentNodes = grow(m.SilentNodes, r.count("metadata_response.silent_nodes", 4))
+			for i := range m.SilentNodes {
+				m.SilentNodes[i] = r.u32("metadata_response.silent_nodes")
+				if r.failed() {
+					return
+				}
+			}
+		case 2:
+			m.SameLeaders = r.bool("metadata_response.same_leaders")
 		default:
 			tags.skip(r)
 		}

@@ -56,7 +56,7 @@ func ask[R any, P responseMessage[R]](ctx context.Context, a *Admin, request pro
 // connection returns a connection to any broker. It prefers the one that served the last confirmed listing, because
 // another broker may be cut off, and would then describe the listed objects from old metadata.
 func (a *Admin) connection(ctx context.Context) (*conn.Conn, error) {
-	if live := a.client.confirmed.Load(); live != nil && a.client.cluster.Trusts(live) {
+	if live := a.client.confirmed.Load(); live != nil && live.Err() == nil {
 		return live, nil
 	}
 	return a.client.cluster.Any(ctx)
@@ -77,7 +77,7 @@ func isConfirmed(request proto.Message) bool {
 
 func (a *Admin) learnBrokers(m *proto.MetadataResponse) {
 	a.client.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch,
-		ClusterID: m.ClusterID, Brokers: m.Brokers, FailureTimeoutMs: m.FailureTimeoutMs})
+		ClusterID: m.ClusterID, Brokers: m.Brokers})
 }
 
 // discoverBrokers asks for the other brokers, after a seed has rejected the client's first request. The wait is

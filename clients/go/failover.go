@@ -149,11 +149,10 @@ func (c *Client) respondedAbout(key partKey, node uint32, err error) error {
 	return c.respondedBy(node, err)
 }
 
-// respondedBy returns a broker's error. A broker that is no longer the leader may be partitioned and
-// unaware of its successor, so the other brokers are asked.
+// respondedBy returns a broker's error. A broker that is no longer the leader may be partitioned, so
+// admin calls stop preferring it.
 func (c *Client) respondedBy(node uint32, err error) error {
 	if leaderless(err) {
-		c.cluster.Suspect(node)
 		if live := c.confirmed.Load(); live != nil && live.Hello.NodeID == node {
 			c.confirmed.CompareAndSwap(live, nil)
 		}

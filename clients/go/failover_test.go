@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
-	"github.com/pulsemq/pulsemq/proto"
 )
 
 // replicatedFake has three nodes and a topic t, whose partition 0 is led by node 1.
@@ -49,8 +48,8 @@ func TestCallsWaitForTheNextLeader(t *testing.T) {
 			client := connect(t, c, ClientReconnect(time.Hour, time.Hour))
 			ended := make(chan error, 1)
 			go func() { ended <- call(t, client) }()
-			until(t, "the others are asked", func() bool {
-				return c.Requests(proto.CommandMetadata) > 8
+			until(t, "the client watches the others", func() bool {
+				return c.Node(2).Sessions() > 0 && c.Node(3).Sessions() > 0
 			})
 			c.MoveLeader("t", 0, 2)
 			if err := <-ended; err != nil {

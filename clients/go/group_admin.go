@@ -201,9 +201,6 @@ func (a *Admin) listGroups(ctx context.Context, each func(GroupListing) bool) er
 			cursor = page.Cursor
 		}
 	}
-	for key := range missing {
-		a.client.cluster.Suspect(t.Partitions[key.number].Leader) // it may be cut off from the others
-	}
 	if len(missing) > 0 {
 		return missingError(missing)
 	}

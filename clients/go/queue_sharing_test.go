@@ -137,7 +137,7 @@ func TestASlowerBrokerIsNotStarved(t *testing.T) {
 // Another worker takes the job that this one has declined, so that broker delivers nothing in its turn.
 func TestATurnLastsAsLongAsTheBrokersDecline(t *testing.T) {
 	for _, write := range []time.Duration{0, 800 * time.Millisecond} {
-		inSilentCluster(t, 0, true, func(s *silentCluster) {
+		inSilentCluster(t, true, func(s *silentCluster) {
 			s.broker.Create("jobs", 2)
 			s.broker.MoveLeader("jobs", 0, 1)
 			s.broker.MoveLeader("jobs", 1, 2)

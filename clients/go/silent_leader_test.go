@@ -2,7 +2,6 @@ package pulsemq
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"strconv"
 	"sync/atomic"
@@ -61,12 +60,11 @@ func (s *silentCluster) dial(ctx context.Context, network, address string) (net.
 	return nc, err
 }
 
-func inSilentCluster(t *testing.T, timeout time.Duration, replicated bool, test func(*silentCluster)) {
+func inSilentCluster(t *testing.T, replicated bool, test func(*silentCluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &silentCluster{bubble: &bubble{T: t, broker: fakebroker.NewPipedNodes(3)}}
 		t.Cleanup(s.broker.Close)
 		s.broker.Features = append(s.broker.Features, proto.FeatureDecline)
-		s.broker.FailureTimeoutMs = uint32(timeout.Milliseconds())
 		if replicated {
 			s.broker.Replicate()
 		}
@@ -81,7 +79,10 @@ func inSilentCluster(t *testing.T, timeout time.Duration, replicated bool, test 
 // powerCut silences node 1, and replaces it as the leader after a while.
 func (s *silentCluster) powerCut(election time.Duration) {
 	s.cut.Store(true)
-	time.AfterFunc(election, func() { s.broker.MoveLeader("t", 0, 2) })
+	time.AfterFunc(election, func() {
+		s.broker.SetSilent(1)
+		s.broker.MoveLeader("t", 0, 2)
+	})
 }
 
 // pipeline starts a producer and a reader of one kind. The result sends a message and waits until it is processed.
@@ -116,93 +117,109 @@ func (s *silentCluster) pipeline(kind string) (pass func()) {
 	}
 }
 
-func TestClientFollowsTheClustersFailureTimeout(t *testing.T) {
-	for _, timeout := range []time.Duration{100 * time.Millisecond, 300 * time.Millisecond} {
-		for _, kind := range []string{"producer", "consumer", "group", "worker"} {
-			t.Run(fmt.Sprint(kind, "/", timeout), func(t *testing.T) {
-				for phase := time.Duration(0); phase < timeout; phase += timeout / 7 {
-					inSilentCluster(t, timeout, true, func(s *silentCluster) {
-						pass := s.pipeline(kind)
-						pass()
-						time.Sleep(time.Second + phase)
-						began, election := time.Now(), timeout+60*time.Millisecond
-						s.powerCut(election)
-						pass()
-						if added := time.Since(began) - election; added > 40*time.Millisecond {
-							s.Errorf("the message arrived %v after the election, want at most 40ms", added)
-						}
-					})
-				}
-			})
-		}
+// election is the time from a power cut to the new leader.
+const election = 360 * time.Millisecond
+
+var readerKinds = []string{"producer", "consumer", "group", "worker"}
+
+func TestClientFollowsANewLeaderImmediately(t *testing.T) {
+	for _, kind := range readerKinds {
+		t.Run(kind, func(t *testing.T) {
+			for idle := time.Duration(0); idle < 3*time.Second; idle += 170 * time.Millisecond {
+				inSilentCluster(t, true, func(s *silentCluster) {
+					pass := s.pipeline(kind)
+					pass()
+					time.Sleep(idle)
+					began := time.Now()
+					s.powerCut(election)
+					pass()
+					if added := time.Since(began) - election; added > 20*time.Millisecond {
+						s.Errorf("after %v of idling, the message arrived %v after the election, want at most 20ms", idle, added)
+					}
+				})
+			}
+		})
 	}
 }
 
-func TestOccasionalProducerLeavesASilentLeader(t *testing.T) {
-	const timeout = 300 * time.Millisecond
-	for idle := 400 * time.Millisecond; idle < 10*time.Second; idle += 300 * time.Millisecond {
-		inSilentCluster(t, timeout, true, func(s *silentCluster) {
+func TestIdleProducerLeavesASilentLeader(t *testing.T) {
+	for idle := 400 * time.Millisecond; idle < 5*time.Second; idle += 300 * time.Millisecond {
+		inSilentCluster(t, true, func(s *silentCluster) {
 			pass := s.pipeline("producer")
 			pass()
-			s.powerCut(timeout + 60*time.Millisecond)
+			time.Sleep(time.Second)
+			s.powerCut(election)
 			time.Sleep(idle)
-			most := timeout + 40*time.Millisecond
-			if idle > 2500*time.Millisecond {
-				most = 10 * time.Millisecond // the client has found the new leader while it was idle
-			}
 			began := time.Now()
 			pass()
-			if took := time.Since(began); took > most {
-				s.Errorf("a message sent %v after the failure took %v, want at most %v", idle, took, most)
+			if took := time.Since(began); took > 10*time.Millisecond {
+				s.Errorf("a message sent %v after the failure took %v, want at most 10ms", idle, took)
 			}
 		})
 	}
 }
 
 func TestClientLeavesASilentLeaderThatItIsStillDialing(t *testing.T) {
-	inSilentCluster(t, 100*time.Millisecond, true, func(s *silentCluster) {
+	inSilentCluster(t, true, func(s *silentCluster) {
 		s.pipeline("producer")()
 		s.send(0, 1, 1)
 		began := time.Now()
-		s.powerCut(160 * time.Millisecond)
+		s.powerCut(election)
 		s.must(pollOf(s.consumer().Poll)(within(s)))
-		if took := time.Since(began); took > 200*time.Millisecond {
-			s.Errorf("the first poll took %v, want at most 200ms", took)
+		if added := time.Since(began) - election; added > 20*time.Millisecond {
+			s.Errorf("the first poll ended %v after the election, want at most 20ms", added)
 		}
 	})
 }
 
-func TestClientWithoutAFailureTimeoutWaitsTwoSeconds(t *testing.T) {
-	inSilentCluster(t, 0, true, func(s *silentCluster) {
-		pass := s.pipeline("producer")
-		pass()
-		began := time.Now()
-		s.powerCut(0)
-		pass()
-		if took := time.Since(began); took < 1800*time.Millisecond || took > 2500*time.Millisecond {
-			s.Errorf("the failover took %v, want 1.8s to 2.5s", took)
-		}
-	})
+func TestClientFailsOverIfBrokersIgnoreItsWatches(t *testing.T) {
+	for _, kind := range readerKinds {
+		inSilentCluster(t, true, func(s *silentCluster) {
+			s.broker.IgnoreWatches = true
+			pass := s.pipeline(kind)
+			pass()
+			time.Sleep(time.Second)
+			began := time.Now()
+			s.powerCut(election)
+			pass()
+			if added := time.Since(began) - election; added > 1800*time.Millisecond {
+				s.Errorf("%s: the message arrived %v after the election, want at most 1.8s", kind, added)
+			}
+		})
+	}
 }
 
-func TestSlowBrokerKeepsItsConnections(t *testing.T) {
+func TestAdminCallLeavesASilentBrokerThatLeadsNothing(t *testing.T) {
+	for range 20 { // the client chooses its brokers at random
+		inSilentCluster(t, true, func(s *silentCluster) {
+			_, err := s.client.Admin().ListTopics(within(s))
+			s.must(err)
+			time.Sleep(time.Second)
+			s.cut.Store(true)
+			began := time.Now()
+			_, err = s.client.Admin().ListTopics(within(s))
+			s.must(err)
+			if took := time.Since(began); took > 4*time.Second {
+				s.Errorf("the call took %v, want at most 4s", took)
+			}
+		})
+	}
+}
+
+func TestSlowLeaderKeepsItsConnections(t *testing.T) {
 	for _, replicated := range []bool{true, false} {
-		inSilentCluster(t, 100*time.Millisecond, replicated, func(s *silentCluster) {
+		inSilentCluster(t, replicated, func(s *silentCluster) {
+			s.broker.Create("other", 1)
 			pass := s.pipeline("worker")
 			pass()
 			s.lag.Store(int64(200 * time.Millisecond))
-			for range 10 {
+			s.broker.SetSilent(1)
+			for i := range uint32(10) {
+				s.broker.MoveLeader("other", 0, 2+i%2)
 				pass()
 				time.Sleep(time.Second)
 			}
 			s.lag.Store(0)
-			time.Sleep(time.Second)
-			s.broker.SetFault(func(m proto.Message) fakebroker.Fault {
-				if r, ok := m.(*proto.MetadataRequest); ok && r.Selection == proto.TopicSelectionIDs {
-					s.Error("the client is still polling, although the broker has recovered")
-				}
-				return s.respond(m)
-			})
 			time.Sleep(5 * time.Second)
 			if n := s.closed.Load(); n > 0 {
 				s.Errorf("the client closed %d connections (replicated: %v), want none", n, replicated)
@@ -211,33 +228,81 @@ func TestSlowBrokerKeepsItsConnections(t *testing.T) {
 	}
 }
 
-func TestSlowBrokerThatLeadsNothingKeepsItsConnections(t *testing.T) {
-	inSilentCluster(t, 100*time.Millisecond, true, func(s *silentCluster) {
+func TestSlowFormerLeaderKeepsItsConnections(t *testing.T) {
+	inSilentCluster(t, true, func(s *silentCluster) {
 		pass := s.pipeline("producer")
 		pass()
+		time.Sleep(time.Second)
+		s.lag.Store(int64(400 * time.Millisecond))
 		s.broker.MoveLeader("t", 0, 2)
 		pass()
+		time.Sleep(5 * time.Second)
+		s.lag.Store(0)
 		time.Sleep(time.Second)
-		s.lag.Store(int64(500 * time.Millisecond))
-		_, err := askNode[proto.PingResponse](within(s), s.client.Admin(), 1, &proto.PingRequest{})
-		s.must(err)
 		if n := s.closed.Load(); n > 0 {
 			s.Errorf("the client closed %d connections, want none", n)
 		}
 	})
 }
 
-func TestIdleClientPingsEachBrokerOnOneConnection(t *testing.T) {
-	// In a minute, a broker gets 267 pings while something waits for it, and an idle connection up to 86.
-	for kind, most := range map[string]int{"producer": 2 * 86, "consumer": 267 + 2*86, "group": 2*267 + 2*86} {
-		inSilentCluster(t, 300*time.Millisecond, true, func(s *silentCluster) {
-			s.pipeline(kind)()
-			before := s.broker.Requests(proto.CommandPing)
+func TestWatchDoesNotDelayABatchThatNeedsTheWholeWindow(t *testing.T) {
+	inSilentCluster(t, true, func(s *silentCluster) {
+		s.broker.Create("wide", 3)
+		p, err := s.client.NewProducer()
+		s.must(err)
+		sendToAll := func() {
+			for partition := range uint32(3) {
+				sent := make(chan error, 1)
+				s.must(p.SendAsync(within(s), &Message{Topic: "wide", Partition: PartitionNumber(partition), Value: make([]byte, 1000)},
+					func(_ Result, err error) { sent <- err }))
+				s.must(<-sent)
+			}
+		}
+		sendToAll()
+		for node := range uint32(3) {
+			s.broker.Node(node+1).Credit(100, 1024)
+		}
+		time.Sleep(1500 * time.Millisecond)
+		began := time.Now()
+		if sendToAll(); time.Since(began) > 50*time.Millisecond {
+			s.Errorf("three sends took %v, want at most 50ms", time.Since(began))
+		}
+	})
+}
+
+func TestIdleClientSendsFewRequests(t *testing.T) {
+	for brokers, perSecond := range map[string]int64{"waiting": 2, "ignoring": 8, "rejecting": 8} {
+		inSilentCluster(t, true, func(s *silentCluster) {
+			s.broker.IgnoreWatches = brokers == "ignoring"
+			s.pipeline("consumer")()
+			time.Sleep(1100 * time.Millisecond)
+			var watches, pings atomic.Int64
+			s.broker.SetFault(func(m proto.Message) (f fakebroker.Fault) {
+				if r, ok := m.(*proto.MetadataRequest); ok && r.WatchEpoch != 0 {
+					if watches.Add(1); brokers == "rejecting" {
+						f.Reject = ErrShuttingDown.Errorf("injected")
+					}
+				} else if m.Command() == proto.CommandPing {
+					pings.Add(1)
+				}
+				return f
+			})
 			time.Sleep(time.Minute)
-			pings := s.broker.Requests(proto.CommandPing) - before
-			if s.Logf("%s: %d pings a minute", kind, pings); pings > most {
-				s.Errorf("an idle %s sent %d pings in a minute, want at most %d", kind, pings, most)
+			if n := watches.Load(); n == 0 || n > 60*perSecond || pings.Load() > 60 {
+				s.Errorf("%s brokers got %d watches and %d pings in a minute, want 1 to %d and at most 60", brokers, n, pings.Load(), 60*perSecond)
 			}
 		})
 	}
+}
+
+func TestClientOfASingleBrokerDoesNotWatch(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.consumer()
+		time.Sleep(time.Second)
+		before := b.broker.Requests(proto.CommandMetadata)
+		time.Sleep(10 * time.Second)
+		if n := b.broker.Requests(proto.CommandMetadata) - before; n > 0 {
+			b.Errorf("the client sent %d METADATA requests, want none", n)
+		}
+	})
 }

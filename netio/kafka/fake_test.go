@@ -105,6 +105,7 @@ type testView struct {
 func (v *testView) Access() *access.Policy { return v.policy }
 
 func (v *testView) Brokers() []core.Broker { return []core.Broker{{ID: 1}} }
+func (v *testView) LeadersEpoch() uint64   { return v.epoch }
 func (v *testView) ClusterID() string      { return "test-cluster" }
 func (v *testView) TopicByName(name string) *core.Topic {
 	for _, t := range v.topics {

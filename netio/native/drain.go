@@ -17,6 +17,7 @@ func isLongPoll(c proto.Command) bool { return c == proto.CommandFetch || c == p
 // drain rejects long polls, because the events that they wait for may never happen.
 func (s *session) drain() {
 	s.drained = true
+	s.checkWatch()
 	var ids []uint64
 	for _, entry := range s.inFlight.slots {
 		if entry.used && isLongPoll(entry.command) {

@@ -130,16 +130,18 @@ func (k *kicks) Kick() { k.count.Add(1) }
 
 // testView is a fixed set of topics.
 type testView struct {
-	epoch  uint64
-	level  core.Level // 0 for the newest
-	topics []*core.Topic
-	policy *access.Policy
-	others []core.Broker // besides node 1
+	epoch        uint64
+	leadersEpoch uint64
+	level        core.Level // 0 for the newest
+	topics       []*core.Topic
+	policy       *access.Policy
+	others       []core.Broker // besides node 1
 }
 
 func (v *testView) Access() *access.Policy { return v.policy }
 
 func (v *testView) Epoch() uint64                               { return v.epoch }
+func (v *testView) LeadersEpoch() uint64                        { return v.leadersEpoch }
 func (v *testView) ClusterID() string                           { return "test-cluster" }
 func (v *testView) Leader(core.PartitionID) (core.NodeID, bool) { return 1, true }
 

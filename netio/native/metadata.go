@@ -32,6 +32,9 @@ func (s *session) metadata(id uint64, m *proto.MetadataRequest) *proto.Error {
 		return proto.CodeInvalidRequest.Errorf("invalid selection %d: must be 0 (all), 1 (names) or 2 (ids)",
 			uint8(m.Selection))
 	}
+	if m.WatchEpoch != 0 {
+		return s.watchLeaders(id, m)
+	}
 	if missing := s.topicsToCreate(m); len(missing) > 0 {
 		m.Cursor = bytes.Clone(m.Cursor) // it aliases the frame, which is about to be reused
 		return s.awaitCreation(id, m, &proto.MetadataRequest{Selection: proto.TopicSelectionNames, Names: missing})
@@ -166,16 +169,22 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) *proto.Error
 	if page.rejected != nil {
 		return page.rejected
 	}
-	s.respond(id, &proto.MetadataResponse{
+	response := s.metadataResponse()
+	response.Topics, response.Cursor = page.topics, page.cursor
+	s.respond(id, response)
+	s.dismissAfter(page.topics)
+	return nil
+}
+
+// metadataResponse returns a response without topics.
+func (s *session) metadataResponse() *proto.MetadataResponse {
+	view := s.reactor.View()
+	return &proto.MetadataResponse{
 		MetadataEpoch:    view.Epoch(),
 		ClusterID:        view.ClusterID(),
 		Brokers:          s.brokers(),
-		Topics:           page.topics,
-		Cursor:           page.cursor,
 		FailureTimeoutMs: uint32(s.reactor.settings.FailureTiming.At(view.Level()).Timeout.Milliseconds()),
-	})
-	s.dismissAfter(page.topics)
-	return nil
+	}
 }
 
 // metadataPage gathers topics until the page is full.

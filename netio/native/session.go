@@ -69,6 +69,8 @@ type session struct {
 	parked map[uint64]proto.Message
 	// confirmation holds listings that wait for the controller. It is usually nil.
 	confirmation *confirmation
+	// watch is the request that waits for new leaders, if any.
+	watch leaderWatch
 	// changes holds requests to be logged when they finish. It is usually nil.
 	changes map[uint64]*change
 	// listing holds LIST_GROUPS requests in flight to a coordinator. It is usually nil.

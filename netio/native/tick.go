@@ -33,6 +33,7 @@ func (s *session) Tick() {
 		s.balanceWindow()
 		s.expireDelayed()
 		s.checkConfirmation()
+		s.checkWatch()
 	}
 	if s.conn.TrimDue() {
 		s.trim()

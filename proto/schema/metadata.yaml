@@ -13,6 +13,11 @@ doc: |-
   A node responds from its own copy of the metadata, so producers and consumers can start without a controller. An admin
   client sets `complete` when it lists all topics. The node then confirms with the controller that it has every earlier
   change of the cluster's metadata. If it can't, it returns SHUTTING_DOWN, and the client should ask another node.
+
+  A request with `watch_epoch` is a *watch*, and must select no topics. The broker responds once a leader has changed
+  after that epoch, or after one second. A node whose metadata may be outdated returns SHUTTING_DOWN instead. A connection has
+  at most one watch, so a new one ends the wait of the previous one. A watch counts against the
+  [window](flow-control.md) only until the client has written it. A 0.9 broker ignores the field, and responds immediately.
 enums:
   - name: topic_selection
     type: u8
@@ -31,6 +36,7 @@ request:
     - {name: page_topics_max, type: u32, doc: 'Maximum topics per page. 0 uses the broker''s default.'}
   tagged:
     - {tag: 0, name: complete, type: bool, doc: 'True to fail instead of omitting a topic that the node has not heard of. It needs a controller, and is ignored unless selection is 0.'}
+    - {tag: 1, name: watch_epoch, type: u64, doc: 'The `metadata_epoch` at which the client has read its topics. If it is not 0, the request waits for a later change of any leader.'}
 response:
   doc: One page of the response.
   fields:
@@ -41,6 +47,8 @@ response:
     - {name: cursor, type: bytes, doc: 'The cursor for the next page, or empty on the last page.'}
   tagged:
     - {tag: 0, name: failure_timeout_ms, type: u32, doc: 'How long a broker may be silent before the cluster replaces it as a leader (cluster.failure-timeout). Clients derive their own failover timing from the latest value. Absent on a standalone broker and in a cluster below feature level 14.'}
+    - {tag: 1, name: silent_nodes, type: '[]u32', doc: 'The nodes that have stopped responding to this node without closing their connections. It is present only in the response to a watch.'}
+    - {tag: 2, name: same_leaders, type: bool, doc: 'True in the response to a watch if no leader has changed after `watch_epoch`, so the client need not read its topics again.'}
 structs:
   - name: metadata_broker
     doc: A broker and its client address.

@@ -70,18 +70,22 @@ type Views struct {
 	lost        atomic.Pointer[LostNode]
 	exited      atomic.Pointer[[]LostNode]
 	silent      atomic.Pointer[[]LostNode]
+
+	subscribers [core.ReactorsMax]atomic.Pointer[Kicker] // by reactor
 }
 
 // LostNode is another node with which this node has lost contact. A broken connection is the first sign of a crash.
 type LostNode struct {
 	Node core.NodeID
 	At   int64 // monotonic
+	// CutLink is true for a silent node that is known to be running, because only the link to it has failed.
+	CutLink bool
 }
 
 // SetConnected records that the connection to a node has opened or closed. Only one thread may call it.
 func (v *Views) SetConnected(node core.NodeID, connected bool, now int64) {
 	if !connected {
-		v.lost.Store(&LostNode{node, now})
+		v.lost.Store(&LostNode{Node: node, At: now})
 	} else if lost := v.LastLost(); lost != nil && lost.Node == node {
 		v.lost.Store(nil)
 	}
@@ -93,7 +97,7 @@ func (v *Views) LastLost() *LostNode { return v.lost.Load() }
 // SetExited records that another node's process has exited. Only one thread may call it.
 func (v *Views) SetExited(node core.NodeID, now int64) {
 	nodes := slices.DeleteFunc(slices.Clone(v.Exited()), func(n LostNode) bool { return n.Node == node })
-	v.exited.Store(new(append(nodes, LostNode{node, now})))
+	v.exited.Store(new(append(nodes, LostNode{Node: node, At: now})))
 }
 
 // Exited returns each node's last exit. The caller must not change the list.
@@ -138,8 +142,18 @@ func (v *Views) Unreachable(node core.NodeID) bool {
 	return slices.Contains(valueOf(v.unreachable.Load()), node)
 }
 
-// Publish replaces the View.
-func (v *Views) Publish(view core.View) { v.newest.Store(&view) }
+// Publish replaces the View, and wakes the reactors that have subscribed.
+func (v *Views) Publish(view core.View) {
+	v.newest.Store(&view)
+	for i := range v.subscribers {
+		if reactor := v.subscribers[i].Load(); reactor != nil {
+			(*reactor).Kick()
+		}
+	}
+}
+
+// Subscribe makes Publish wake a reactor.
+func (v *Views) Subscribe(reactor uint8, k Kicker) { v.subscribers[reactor].Store(&k) }
 
 // Load returns the newest View, nil before the first was published.
 func (v *Views) Load() core.View { return valueOf(v.newest.Load()) }

@@ -20,6 +20,7 @@ type catalog struct {
 	queueGroups []*core.QueueGroup
 }
 
+func (c *catalog) LeadersEpoch() uint64                { return c.epoch }
 func (c *catalog) Epoch() uint64                       { return c.epoch }
 func (c *catalog) TopicByName(name string) *core.Topic { return c.topics[name] }
 func (c *catalog) Level() core.Level                   { return core.LevelNewest }

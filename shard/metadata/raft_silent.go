@@ -23,6 +23,7 @@ func (rn *raftNode) publishSilent() {
 		if i := slices.IndexFunc(rn.silent, func(n mail.LostNode) bool { return n.Node == b.ID }); i >= 0 {
 			node = rn.silent[i]
 		}
+		node.CutLink = slices.Contains(rn.shard.Ports.Members.Failures.CutLinks(), b.ID)
 		silent = append(silent, node)
 	}
 	if !slices.Equal(silent, rn.silent) {

@@ -180,6 +180,7 @@ func (l *link) advertise(f *frame) {
 		nodes = 2
 		m.MetadataEpoch += uint64(listed.epoch)
 		m.FailureTimeoutMs = 1000
+		m.SameLeaders = false // the broker doesn't know about simulated moves
 	}
 	if l.node == l.leader.Outdated {
 		m.MetadataEpoch = 1

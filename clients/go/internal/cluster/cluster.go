@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"net"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
@@ -32,8 +30,6 @@ type Cluster struct {
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
 
-	failureTimeout atomic.Int64 // nanoseconds; 0 if the cluster does not report one
-
 	hook     func(Event) // the application's callback, or nil
 	reportMu sync.Mutex
 	ends     sync.WaitGroup // goroutines waiting to report a connection's end
@@ -46,15 +42,16 @@ type Cluster struct {
 	brokers   map[uint32]proto.MetadataBroker
 	responded map[uint32]string // the address at which each broker last responded
 	links     map[linkKey]*Link
-	conns     map[*conn.Conn]*hearing // open or just closed
+	conns     map[*conn.Conn]struct{} // open or just closed
 	topics    map[string]*Topic
 	lookups   map[string]*lookup
 	watchers  map[int]func(*Topic)
 	watchID   int
-	suspects  map[uint32]time.Time // time of each suspect's last failure; zero if it is only silent
-	silences  map[uint32]silence
-	watching  bool          // watchBrokers has started
 	moved     chan struct{} // closed and replaced when a leader changes
+
+	watches  [2]leaderWatch
+	watching bool   // the watches have started
+	readAt   uint64 // no cached topic is from an earlier metadata epoch
 }
 
 // linkKey is a broker by its id, or a seed by its address, in a role.
@@ -79,15 +76,12 @@ func New(seeds []string, backoff conn.Backoff, metadataAge time.Duration, o *con
 		brokers:     map[uint32]proto.MetadataBroker{},
 		responded:   map[uint32]string{},
 		links:       map[linkKey]*Link{},
-		conns:       map[*conn.Conn]*hearing{},
+		conns:       map[*conn.Conn]struct{}{},
 		topics:      map[string]*Topic{},
 		lookups:     map[string]*lookup{},
 		watchers:    map[int]func(*Topic){},
-		suspects:    map[uint32]time.Time{},
-		silences:    map[uint32]silence{},
 		moved:       make(chan struct{}),
 	}
-	o.Failover = c
 	for role := range c.roleOptions {
 		c.roleOptions[role] = *o
 		c.roleOptions[role].Patience = o.Patience.Clone()
@@ -162,7 +156,7 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	hello := new.Hello
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	maps.DeleteFunc(c.conns, func(old *conn.Conn, _ *hearing) bool { return old.Err() != nil })
+	maps.DeleteFunc(c.conns, func(old *conn.Conn, _ struct{}) bool { return old.Err() != nil })
 	if c.closed {
 		return conn.ErrClosed
 	}
@@ -178,7 +172,7 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 		// No broker of the old cluster remains. The cluster was recreated, so the cached state is
 		// invalid.
 		c.options.Logger.Warn("the cluster ID changed; discarding cached metadata", "was", c.id, "is", hello.ClusterID)
-		c.epoch = 0
+		c.epoch, c.readAt = 0, 0
 		clear(c.topics)
 		clear(c.brokers)
 		clear(c.responded)
@@ -188,8 +182,7 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	}
 	c.id = hello.ClusterID
 	c.limits = &hello.Limits
-	c.conns[new] = &hearing{}
-	delete(c.silences, hello.NodeID)
+	c.conns[new] = struct{}{}
 	c.responded[hello.NodeID] = new.Address
 	return nil
 }
@@ -198,11 +191,10 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 	var lastErr error
 	for {
-		links := c.candidates()
-		if live := c.trusted(links); live != nil {
+		if live := c.open(); live != nil {
 			return live, nil
 		}
-		live, err := first(ctx, links)
+		live, err := first(ctx, c.candidates())
 		if err == nil {
 			return live, nil
 		}
@@ -219,40 +211,20 @@ func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 	}
 }
 
-// Trusts reports whether a connection works, and its broker is neither suspected nor silent.
-func (c *Cluster) Trusts(live *conn.Conn) bool {
-	if live.Err() != nil || live.Stalled() {
-		return false
+// Connected reports whether the client has an open connection to any broker.
+func (c *Cluster) Connected() bool { return c.open() != nil }
+
+// open returns an open connection, or nil. It prefers a broker that a watch has found responsive and up to date.
+func (c *Cluster) open() *conn.Conn {
+	if live := c.watched(); live != nil {
+		return live
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	_, suspected := c.suspects[live.Hello.NodeID]
-	return !suspected && !c.silentLocked(live.Hello.NodeID)
-}
-
-// Connected reports whether the client has a working connection to any broker.
-func (c *Cluster) Connected() bool { return c.trusted(c.candidates()) != nil }
-
-// trusted returns an existing connection, preferably to a broker that is neither suspected nor silent.
-// It returns nil if there is none, or all are stalled.
-func (c *Cluster) trusted(links []*Link) (found *conn.Conn) {
-	for _, l := range links {
-		live := l.Current()
-		if live == nil || live.Stalled() {
-			continue
-		}
-		c.mu.Lock()
-		_, suspected := c.suspects[live.Hello.NodeID]
-		silent := c.silentLocked(live.Hello.NodeID) // a broker that leads nothing doesn't stay a suspect
-		c.mu.Unlock()
-		if !suspected && !silent {
+	for _, l := range c.candidates() {
+		if live := l.Current(); live != nil {
 			return live
 		}
-		if found == nil || !silent { // a suspect that responds is better than a silent broker
-			found = live
-		}
 	}
-	return found
+	return nil
 }
 
 // OverSocket reports whether the seed is a node's admin socket.
@@ -285,11 +257,6 @@ func (c *Cluster) candidates() []*Link {
 	return links
 }
 
-// slowDial returns how long a dial may take before the client turns to the other brokers.
-func (c *Cluster) slowDial() time.Duration {
-	return min(anyStagger, cmp.Or(c.FailureTimeout(), anyStagger))
-}
-
 // first returns the first connection that any of the links establishes. Each link starts dialing
 // when the previous one has failed or is slow.
 func first(ctx context.Context, links []*Link) (*conn.Conn, error) {
@@ -312,7 +279,7 @@ func first(ctx context.Context, links []*Link) (*conn.Conn, error) {
 			start()
 		}
 		if started < len(links) {
-			stagger = time.After(links[started].cluster.slowDial())
+			stagger = time.After(anyStagger)
 		}
 		select {
 		case o := <-outcomes:

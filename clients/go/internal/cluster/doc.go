@@ -8,4 +8,6 @@
 // responses are small. Consumers have another: a large fetch response would delay the
 // acknowledgments after it, and long polls would occupy the window that producers need. Group members
 // can have a third, so that a slow upload or download cannot delay their heartbeats.
+//
+// In a cluster, two watches wait for new leaders on the producers' connections; see leader_watch.go.
 package cluster

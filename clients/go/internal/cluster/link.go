@@ -162,14 +162,10 @@ func (l *Link) try(ctx context.Context, a *attempt) {
 	a.wake = wake
 	l.mu.Unlock()
 	var c *conn.Conn
-	slow := time.AfterFunc(l.cluster.slowDial(), func() { l.cluster.Suspect(l.node) })
-	defer slow.Stop()
 	_ = sleep(resting, wait)
 	err := ctx.Err()
 	if err == nil {
-		if c, err = l.dial(a.credential.Track(ctx)); err != nil {
-			l.cluster.Suspect(l.node)
-		}
+		c, err = l.dial(a.credential.Track(ctx))
 	}
 	if err != nil && ctx.Err() != nil {
 		err = conn.ErrClosed

@@ -154,17 +154,10 @@ func (c *Cluster) ask(ctx context.Context, name string) (*Topic, error) {
 			name, len(response.Topics))
 	}
 	resp := &response.Topics[0]
-	if resp.Error.Code == proto.CodeNotLeader { // the broker is out of touch with its cluster
-		c.Suspect(live.Hello.NodeID)
-	}
 	if err := resp.Error.Err(); err != nil {
 		return nil, err
 	}
 	if t := c.Cached(name); t != nil {
-		// A broker that is cut off from the others never learns of the next leader.
-		if slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Leader == 0 }) {
-			c.checkElsewhere(live.Hello.NodeID)
-		}
 		return t, nil
 	}
 	return nil, proto.CodeInternal.Errorf("invalid metadata response: asked for topic %q, got topic %q of cluster %q",
@@ -180,11 +173,11 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 	if c.id == "" || c.id == m.ClusterID {
 		if m.MetadataEpoch >= c.epoch {
 			c.epoch = m.MetadataEpoch
-			c.learnTimeoutLocked(m)
 			clear(c.brokers)
 			for _, b := range m.Brokers {
 				c.brokers[b.NodeID] = b
 			}
+			c.startWatchesLocked()
 		}
 		for i := range m.Topics {
 			t := &m.Topics[i]
@@ -198,7 +191,7 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 				if old != nil && old.ID == fresh.ID {
 					moved = c.mergeLeadersLocked(fresh, old) || moved
 				}
-				c.topics[t.Name] = fresh
+				c.topics[t.Name], c.readAt = fresh, min(c.readAt, m.MetadataEpoch)
 				news = append(news, fresh)
 			}
 		}
@@ -225,7 +218,7 @@ func (c *Cluster) mergeLeadersLocked(t, old *Topic) (moved bool) {
 		}
 		if t.Partitions[i].Leader != old.Partitions[i].Leader {
 			moved = true
-			c.demoteLocked(old.Partitions[i].Leader)
+			c.hurryLocked(t.Partitions[i].Leader)
 		}
 	}
 	return moved
@@ -240,12 +233,7 @@ func (c *Cluster) LearnLeader(topic string, id [16]byte, partition uint32,
 	if t == nil || t.ID != id || int(partition) >= len(t.Partitions) {
 		return false
 	}
-	if p := t.Partitions[partition]; hint != nil && hint.NodeID != 0 && hint.NodeID == p.Leader &&
-		hint.LeaderEpoch == p.LeaderEpoch {
-		return false // another request has brought the same hint, which is no reason to suspect that leader
-	}
 	if hint == nil || hint.NodeID == 0 || t.Partitions[partition].LeaderEpoch >= hint.LeaderEpoch {
-		c.suspectLocked(t.Partitions[partition].Leader)
 		return false
 	}
 	if host, port, err := net.SplitHostPort(hint.Address); err == nil {
@@ -257,9 +245,7 @@ func (c *Cluster) LearnLeader(topic string, id [16]byte, partition uint32,
 	if _, known := c.brokers[hint.NodeID]; !known {
 		return false
 	}
-	if old := t.Partitions[partition].Leader; old != hint.NodeID {
-		c.demoteLocked(old)
-	}
+	c.startWatchesLocked()
 	c.topics[topic] = t.withLeader(partition, hint.NodeID, hint.LeaderEpoch)
 	c.hurryLocked(hint.NodeID)
 	return true

@@ -22,6 +22,9 @@ func Call[R any, P message[R]](ctx context.Context, c *Conn, request proto.Messa
 	}
 	response, done := new(R), make(chan error, 1)
 	r := &Request{Message: request, Keep: true}
+	if m, ok := request.(*proto.MetadataRequest); ok {
+		r.watch = m.WatchEpoch != 0
+	}
 	if deadline, ok := ctx.Deadline(); ok {
 		// The caller's deadline may exceed the connection's request timeout.
 		r.Wait = max(time.Until(deadline)-c.options.RequestTimeout, 0)

@@ -25,7 +25,6 @@ type Conn struct {
 	options *Options
 
 	activity atomic.Uint64 // counts the signs that the broker is alive
-	stalled  atomic.Bool
 
 	// The watchdog clears these two at each tick.
 	downloading atomic.Bool // bytes of a frame have arrived, and the rest has not

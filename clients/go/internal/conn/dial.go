@@ -25,7 +25,6 @@ type Options struct {
 	DialTimeout    time.Duration
 	RequestTimeout time.Duration
 	Patience       *Patience
-	Failover       Failover // may be nil
 	Dial           func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger         *slog.Logger
 

@@ -14,7 +14,7 @@ const (
 // caller must hold the lock.
 func (c *Conn) mayWriteInline(r *Request) bool {
 	idle := !c.writing && len(c.inline) == 0 && len(c.control) == 0 && len(c.waiting) == 0
-	fits := len(c.pending) < InlineRequestsMax && c.window.bytes+uint64(r.payloadBytes) <= InlineBytesMax
+	fits := c.window.requests < InlineRequestsMax && c.window.bytes+uint64(r.payloadBytes) <= InlineBytesMax
 	return r.Alone && fits && idle && isSocket(c.net)
 }
 

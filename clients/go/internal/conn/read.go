@@ -114,9 +114,6 @@ func (c *Conn) onResponse(h proto.FrameHeader, r *Request, payload []byte) error
 		}
 		rejection = e
 		if h.RequestID == 0 {
-			if others := c.options.Failover; others != nil && e.Code == proto.CodeShuttingDown {
-				others.Suspect(c.Hello.NodeID) // the next request then finds the new leaders in the cache
-			}
 			switch e.Code {
 			case proto.CodeFrameTooLarge, proto.CodeHandshakeRequired, proto.CodeWindowExceeded:
 				// These codes aren't retriable, but the requests in flight can succeed on a new connection.
@@ -160,7 +157,9 @@ func (c *Conn) onResponse(h proto.FrameHeader, r *Request, payload []byte) error
 	if rejection != nil {
 		delete(c.pushes, h.RequestID)
 	}
-	c.window.release(r.payloadBytes)
+	if !r.watch {
+		c.window.release(r.payloadBytes)
+	}
 	c.traffic.Add(int64(r.payloadBytes))
 	if len(c.waiting) > 0 {
 		c.wakeWriter()

@@ -41,6 +41,10 @@ type Request struct {
 	// error.
 	Done func(payload []byte, err error) (more bool)
 
+	// watch marks a METADATA request that waits. It leaves the window when it is written, or it would delay a batch
+	// that needs the whole window.
+	watch bool
+
 	id           uint64
 	payloadBytes int
 	deadline     time.Time // set when it is written

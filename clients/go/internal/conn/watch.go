@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,9 @@ const (
 	// watchFraction is the number of watchdog ticks per keepalive or request timeout, whichever is
 	// shorter. Timeouts are detected at most one tick late.
 	watchFraction = 8
+
+	// watchIntervalMax limits the time between ticks, because the keepalive may be shortened later.
+	watchIntervalMax = 700 * time.Millisecond
 
 	// silentKeepalives is how many keepalives a broker may be silent.
 	silentKeepalives = 3
@@ -70,7 +74,7 @@ func (p *Patience) Expect(within time.Duration) {
 func (c *Conn) watch() {
 	every := max(min(c.options.Patience.Keepalive(), c.options.RequestTimeout)/watchFraction,
 		time.Millisecond)
-	every = min(every, probeAfter) // a long keepalive must not delay a failover
+	every = min(every, watchIntervalMax)
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	var silent time.Duration
@@ -83,10 +87,9 @@ func (c *Conn) watch() {
 		case now := <-ticker.C:
 			silent += min(now.Sub(last), 2*every)
 			last = now
-			if latest := c.Activity(); latest != activity {
+			if latest := c.activity.Load(); latest != activity {
 				silent, activity = 0, latest
 			}
-			c.noteSilence(silent, now)
 			keepalive := c.options.Patience.Keepalive()
 			if silent > silentKeepalives*keepalive {
 				c.fail(c.disconnected(fmt.Errorf("no data received for %v",
@@ -139,4 +142,23 @@ func (c *Conn) ping(now time.Time) {
 		&proto.PingRequest{Opaque: uint64(now.UnixNano())})
 	c.nextID++
 	c.wakeWriter()
+}
+
+// GiveUp ends a connection to a silent broker as if it had broken.
+func (c *Conn) GiveUp() {
+	c.fail(c.disconnected(errors.New("the broker stopped responding while other brokers are reachable")))
+}
+
+// GiveUpUnlessHeard sends a PING, and calls GiveUp if the broker shows no activity within the given time.
+func (c *Conn) GiveUpUnlessHeard(within time.Duration) {
+	before := c.activity.Load()
+	c.ping(time.Now())
+	time.AfterFunc(within, func() {
+		c.mu.Lock()
+		silent := c.pinged && c.activity.Load() == before
+		c.mu.Unlock()
+		if silent {
+			c.GiveUp()
+		}
+	})
 }

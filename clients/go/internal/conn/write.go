@@ -130,6 +130,9 @@ func (c *Conn) register(r *Request) {
 	r.deadline = time.Now().Add(c.options.RequestTimeout + r.Wait)
 	r.trafficStart = c.traffic.Load()
 	c.pending[r.id] = r
+	if r.watch {
+		c.window.release(r.payloadBytes)
+	}
 	if r.Push != nil {
 		c.pushes[r.id] = pushHandler{r.Push, r.Buffer}
 	}

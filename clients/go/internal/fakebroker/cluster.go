@@ -52,8 +52,12 @@ type Cluster struct {
 	// PageTopics is the number of topics per METADATA page; 0 means all.
 	PageTopics int
 
-	// FailureTimeoutMs is the value that METADATA reports.
-	FailureTimeoutMs uint32
+	// IgnoreWatches makes the nodes respond to a watch immediately, like those of release 0.9.
+	IgnoreWatches bool
+
+	leadersEpoch uint64        // of the last MoveLeader
+	moved        chan struct{} // closed and replaced by MoveLeader
+	silent       []uint32      // the nodes that watches report
 
 	replicas []uint32 // of every partition; nil means only the leader
 }
@@ -80,6 +84,7 @@ func New(nodes int) *Cluster {
 		LeaseTimeout:  30 * time.Second,
 		DeliveriesMax: 5,
 		epoch:         1,
+		moved:         make(chan struct{}),
 		Limits: proto.Limits{
 			FrameBytesMax: 8 << 20, BatchBytesMax: 1 << 20, BatchRecordsMax: 1 << 20,
 			FetchBytesMax: 8 << 20, FetchRecordsMax: 1 << 20, FetchWaitMsMax: 30000,
@@ -208,6 +213,8 @@ func (c *Cluster) MoveLeader(name string, partition int, node uint32) {
 	p.leader = node
 	p.leaderEpoch++
 	c.epoch++
+	close(c.moved)
+	c.leadersEpoch, c.moved = c.epoch, make(chan struct{})
 	p.wake()
 	c.moveQueues(proto.TopicPartition{TopicID: c.topics[name].id, Partition: uint32(partition)})
 }

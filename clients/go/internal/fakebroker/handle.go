@@ -36,7 +36,7 @@ func (s *session) handle(id uint64, request proto.Message, fault Fault) (proto.M
 	case *proto.PingRequest:
 		return &proto.PingResponse{Opaque: r.Opaque}, nil
 	case *proto.MetadataRequest:
-		return c.metadata(r)
+		return c.metadata(r), nil
 	case *proto.InitProducerRequest:
 		c.nextProducer++
 		return &proto.InitProducerResponse{ProducerID: c.nextProducer}, nil
@@ -197,8 +197,8 @@ func (s *session) describe(t *topic) *proto.DescribeTopicResponse {
 	return d
 }
 
-func (c *Cluster) metadata(r *proto.MetadataRequest) (proto.Message, error) {
-	m := &proto.MetadataResponse{MetadataEpoch: c.epoch, ClusterID: c.id, FailureTimeoutMs: c.FailureTimeoutMs}
+func (c *Cluster) metadata(r *proto.MetadataRequest) *proto.MetadataResponse {
+	m := &proto.MetadataResponse{MetadataEpoch: c.epoch, ClusterID: c.id}
 	for _, n := range c.nodes {
 		host, port, _ := net.SplitHostPort(n.Address())
 		number, _ := strconv.Atoi(port)
@@ -240,7 +240,7 @@ func (c *Cluster) metadata(r *proto.MetadataRequest) (proto.Message, error) {
 		}
 		m.Topics = append(m.Topics, mt)
 	}
-	return m, nil
+	return m
 }
 
 func (s *session) produce(r *proto.ProduceRequest) (proto.Message, error) {

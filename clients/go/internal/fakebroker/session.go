@@ -106,6 +106,10 @@ func (s *session) serve(id uint64, request proto.Message) bool {
 		s.running.Go(func() { s.heartbeat(id, beat) })
 		return true
 	}
+	if m, ok := request.(*proto.MetadataRequest); ok && m.WatchEpoch != 0 && !s.cluster.IgnoreWatches {
+		s.running.Go(func() { s.watch(id, m) })
+		return true
+	}
 	if fetch, ok := request.(*proto.FetchRequest); ok {
 		s.running.Go(func() { s.fetch(id, fetch, fault) })
 		return true

@@ -29,6 +29,11 @@ export interface MetadataRequest {
    * controller, and is ignored unless selection is 0.
    */
   complete?: boolean;
+  /**
+   * The `metadata_epoch` at which the client has read its topics. If it is not 0, the request
+   * waits for a later change of any leader.
+   */
+  watchEpoch?: bigint;
 }
 
 export function readMetadataRequest(r: Reader): MetadataRequest {
@@ -43,6 +48,9 @@ export function readMetadataRequest(r: Reader): MetadataRequest {
     switch (tag) {
       case 0:
         m.complete = r.bool('metadata_request.complete');
+        return true;
+      case 1:
+        m.watchEpoch = r.u64('metadata_request.watch_epoch');
         return true;
       default:
         return false;
@@ -66,6 +74,12 @@ export function writeMetadataRequest(w: Writer, m: MetadataRequest): void {
   if (complete === true) {
     tags.add(0, (t) => {
       t.bool(complete);
+    });
+  }
+  const watchEpoch = m.watchEpoch;
+  if (watchEpoch !== undefined && watchEpoch !== 0n) {
+    tags.add(1, (t) => {
+      t.u64(watchEpoch);
     });
   }
   w.tags(tags);
@@ -96,6 +110,16 @@ export interface MetadataResponse {
    * Absent on a standalone broker and in a cluster below feature level 14.
    */
   failureTimeoutMs?: number;
+  /**
+   * The nodes that have stopped responding to this node without closing their connections. It is
+   * present only in the response to a watch.
+   */
+  silentNodes?: number[];
+  /**
+   * True in the response to a watch if no leader has changed after `watch_epoch`, so the client
+   * need not read its topics again.
+   */
+  sameLeaders?: boolean;
 }
 
 export function readMetadataResponse(r: Reader): MetadataResponse {
@@ -110,6 +134,12 @@ export function readMetadataResponse(r: Reader): MetadataResponse {
     switch (tag) {
       case 0:
         m.failureTimeoutMs = r.u32('metadata_response.failure_timeout_ms');
+        return true;
+      case 1:
+        m.silentNodes = r.list('metadata_response.silent_nodes', 4, () => r.u32('metadata_response.silent_nodes'));
+        return true;
+      case 2:
+        m.sameLeaders = r.bool('metadata_response.same_leaders');
         return true;
       default:
         return false;
@@ -133,6 +163,20 @@ export function writeMetadataResponse(w: Writer, m: MetadataResponse): void {
   if (failureTimeoutMs !== undefined && failureTimeoutMs !== 0) {
     tags.add(0, (t) => {
       t.u32(failureTimeoutMs);
+    });
+  }
+  const silentNodes = m.silentNodes;
+  if (silentNodes !== undefined && silentNodes.length > 0) {
+    tags.add(1, (t) => {
+      t.list(silentNodes, (x) => {
+    t.u32(x);
+  });
+    });
+  }
+  const sameLeaders = m.sameLeaders;
+  if (sameLeaders === true) {
+    tags.add(2, (t) => {
+      t.bool(sameLeaders);
     });
   }
   w.tags(tags);

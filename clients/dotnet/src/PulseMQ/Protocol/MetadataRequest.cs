@@ -28,6 +28,12 @@ public sealed record MetadataRequest : IMessage<MetadataRequest>
     /// </summary>
     public bool Complete { get; set; }
 
+    /// <summary>
+    /// The `metadata_epoch` at which the client has read its topics. If it is not 0, the request
+    /// waits for a later change of any leader.
+    /// </summary>
+    public ulong WatchEpoch { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 4;
 
@@ -55,6 +61,9 @@ public sealed record MetadataRequest : IMessage<MetadataRequest>
                 case 0:
                     m.Complete = r.Bool("metadata_request.complete");
                     break;
+                case 1:
+                    m.WatchEpoch = r.U64("metadata_request.watch_epoch");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -75,6 +84,10 @@ public sealed record MetadataRequest : IMessage<MetadataRequest>
         if (Complete)
         {
             tags.Add(0, t => t.Bool(Complete));
+        }
+        if (WatchEpoch != 0)
+        {
+            tags.Add(1, t => t.U64(WatchEpoch));
         }
         w.Tags(tags);
     }

@@ -36,6 +36,18 @@ public sealed record MetadataResponse : IMessage<MetadataResponse>
     /// </summary>
     public uint FailureTimeoutMs { get; set; }
 
+    /// <summary>
+    /// The nodes that have stopped responding to this node without closing their connections. It
+    /// is present only in the response to a watch.
+    /// </summary>
+    public IReadOnlyList<uint> SilentNodes { get; set; } = [];
+
+    /// <summary>
+    /// True in the response to a watch if no leader has changed after `watch_epoch`, so the
+    /// client need not read its topics again.
+    /// </summary>
+    public bool SameLeaders { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 4;
 
@@ -63,6 +75,12 @@ public sealed record MetadataResponse : IMessage<MetadataResponse>
                 case 0:
                     m.FailureTimeoutMs = r.U32("metadata_response.failure_timeout_ms");
                     break;
+                case 1:
+                    m.SilentNodes = r.List("metadata_response.silent_nodes", 4, () => r.U32("metadata_response.silent_nodes"));
+                    break;
+                case 2:
+                    m.SameLeaders = r.Bool("metadata_response.same_leaders");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -83,6 +101,14 @@ public sealed record MetadataResponse : IMessage<MetadataResponse>
         if (FailureTimeoutMs != 0)
         {
             tags.Add(0, t => t.U32(FailureTimeoutMs));
+        }
+        if (SilentNodes.Count > 0)
+        {
+            tags.Add(1, t => t.List(SilentNodes, x => t.U32(x)));
+        }
+        if (SameLeaders)
+        {
+            tags.Add(2, t => t.Bool(SameLeaders));
         }
         w.Tags(tags);
     }

@@ -35,6 +35,8 @@ class MetadataRequest(Message):
     page_topics_max: Maximum topics per page. 0 uses the broker's default.
     complete: True to fail instead of omitting a topic that the node has not heard of.
         It needs a controller, and is ignored unless selection is 0.
+    watch_epoch: The `metadata_epoch` at which the client has read its topics. If it is
+        not 0, the request waits for a later change of any leader.
     """
 
     __slots__ = (
@@ -44,6 +46,7 @@ class MetadataRequest(Message):
         "cursor",
         "page_topics_max",
         "complete",
+        "watch_epoch",
     )
     COMMAND = 4
     VERSION = 1
@@ -57,6 +60,7 @@ class MetadataRequest(Message):
         cursor: Data,
         page_topics_max: int,
         complete: bool = False,
+        watch_epoch: int = 0,
     ) -> None:
         self.selection = selection
         self.names = names
@@ -64,6 +68,7 @@ class MetadataRequest(Message):
         self.cursor = cursor
         self.page_topics_max = page_topics_max
         self.complete = complete
+        self.watch_epoch = watch_epoch
 
     @classmethod
     def read(cls, r: Reader) -> MetadataRequest:
@@ -73,9 +78,12 @@ class MetadataRequest(Message):
         cursor = r.bytes("metadata_request.cursor")
         page_topics_max = r.one(_L2, "metadata_request.page_topics_max")
         complete: bool = False
+        watch_epoch: int = 0
         for tag in r.tags("metadata_request"):
             if tag == 0:
                 complete = r.bool("metadata_request.complete")
+            elif tag == 1:
+                watch_epoch = r.one(_L3, "metadata_request.watch_epoch")
             else:
                 r.skip_value()
         return cls(
@@ -85,6 +93,7 @@ class MetadataRequest(Message):
             cursor,
             page_topics_max,
             complete,
+            watch_epoch,
         )
 
     def write(self, b: bytearray) -> None:
@@ -102,6 +111,10 @@ class MetadataRequest(Message):
             value = bytearray()
             value.append(self.complete)
             tags.add(0, value)
+        if self.watch_epoch:
+            value = bytearray()
+            value += _L3.pack(self.watch_epoch)
+            tags.add(1, value)
         tags.end(b)
 
 
@@ -120,6 +133,10 @@ class MetadataResponse(Message):
         as a leader (cluster.failure-timeout). Clients derive their own failover timing from
         the latest value. Absent on a standalone broker and in a cluster below feature level
         14.
+    silent_nodes: The nodes that have stopped responding to this node without closing
+        their connections. It is present only in the response to a watch.
+    same_leaders: True in the response to a watch if no leader has changed after
+        `watch_epoch`, so the client need not read its topics again.
     """
 
     __slots__ = (
@@ -129,6 +146,8 @@ class MetadataResponse(Message):
         "topics",
         "cursor",
         "failure_timeout_ms",
+        "silent_nodes",
+        "same_leaders",
     )
     COMMAND = 4
     VERSION = 1
@@ -142,6 +161,8 @@ class MetadataResponse(Message):
         topics: list[MetadataTopic],
         cursor: Data,
         failure_timeout_ms: int = 0,
+        silent_nodes: list[int] | None = None,
+        same_leaders: bool = False,
     ) -> None:
         self.metadata_epoch = metadata_epoch
         self.cluster_id = cluster_id
@@ -149,6 +170,8 @@ class MetadataResponse(Message):
         self.topics = topics
         self.cursor = cursor
         self.failure_timeout_ms = failure_timeout_ms
+        self.silent_nodes = silent_nodes
+        self.same_leaders = same_leaders
 
     @classmethod
     def read(cls, r: Reader) -> MetadataResponse:
@@ -158,9 +181,15 @@ class MetadataResponse(Message):
         topics = [MetadataTopic.read(r) for _ in range(r.count("metadata_response.topics", 23))]
         cursor = r.bytes("metadata_response.cursor")
         failure_timeout_ms: int = 0
+        silent_nodes: list[int] | None = None
+        same_leaders: bool = False
         for tag in r.tags("metadata_response"):
             if tag == 0:
                 failure_timeout_ms = r.one(_L2, "metadata_response.failure_timeout_ms")
+            elif tag == 1:
+                silent_nodes = [r.one(_L2, "metadata_response.silent_nodes") for _ in range(r.count("metadata_response.silent_nodes", 4))]
+            elif tag == 2:
+                same_leaders = r.bool("metadata_response.same_leaders")
             else:
                 r.skip_value()
         return cls(
@@ -170,6 +199,8 @@ class MetadataResponse(Message):
             topics,
             cursor,
             failure_timeout_ms,
+            silent_nodes,
+            same_leaders,
         )
 
     def write(self, b: bytearray) -> None:
@@ -187,6 +218,16 @@ class MetadataResponse(Message):
             value = bytearray()
             value += _L2.pack(self.failure_timeout_ms)
             tags.add(0, value)
+        if self.silent_nodes:
+            value = bytearray()
+            put_uvarint(value, len(self.silent_nodes))
+            for a_silent_nodes in self.silent_nodes:
+                value += _L2.pack(a_silent_nodes)
+            tags.add(1, value)
+        if self.same_leaders:
+            value = bytearray()
+            value.append(self.same_leaders)
+            tags.add(2, value)
         tags.end(b)
 
 

@@ -35,6 +35,9 @@ pub struct MetadataRequest {
     /// True to fail instead of omitting a topic that the node has not heard of. It needs a
     /// controller, and is ignored unless selection is 0.
     pub complete: bool,
+    /// The `metadata_epoch` at which the client has read its topics. If it is not 0, the request
+    /// waits for a later change of any leader.
+    pub watch_epoch: u64,
 }
 
 impl Structure for MetadataRequest {
@@ -50,6 +53,7 @@ impl Structure for MetadataRequest {
         r.tags("metadata_request", |tag, r| {
             match tag {
                 0 => m.complete = r.bool("metadata_request.complete")?,
+                1 => m.watch_epoch = r.u64("metadata_request.watch_epoch")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -66,6 +70,9 @@ impl Structure for MetadataRequest {
         let mut tags = Tags::default();
         if self.complete {
             tags.add(0, |b| b.put_number(u8::from(self.complete)));
+        }
+        if self.watch_epoch != u64::default() {
+            tags.add(1, |b| b.put_number(self.watch_epoch));
         }
         b.put_tags(&tags);
     }
@@ -101,6 +108,12 @@ pub struct MetadataResponse {
     /// (cluster.failure-timeout). Clients derive their own failover timing from the latest value.
     /// Absent on a standalone broker and in a cluster below feature level 14.
     pub failure_timeout_ms: u32,
+    /// The nodes that have stopped responding to this node without closing their connections. It
+    /// is present only in the response to a watch.
+    pub silent_nodes: Vec<u32>,
+    /// True in the response to a watch if no leader has changed after `watch_epoch`, so the
+    /// client need not read its topics again.
+    pub same_leaders: bool,
 }
 
 impl Structure for MetadataResponse {
@@ -116,6 +129,8 @@ impl Structure for MetadataResponse {
         r.tags("metadata_response", |tag, r| {
             match tag {
                 0 => m.failure_timeout_ms = r.u32("metadata_response.failure_timeout_ms")?,
+                1 => m.silent_nodes = r.list("metadata_response.silent_nodes", 4, |r| r.u32("metadata_response.silent_nodes"))?,
+                2 => m.same_leaders = r.bool("metadata_response.same_leaders")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -132,6 +147,12 @@ impl Structure for MetadataResponse {
         let mut tags = Tags::default();
         if self.failure_timeout_ms != u32::default() {
             tags.add(0, |b| b.put_number(self.failure_timeout_ms));
+        }
+        if !self.silent_nodes.is_empty() {
+            tags.add(1, |b| b.put_list(&self.silent_nodes, |b, x| b.put_number(*x)));
+        }
+        if self.same_leaders {
+            tags.add(2, |b| b.put_number(u8::from(self.same_leaders)));
         }
         b.put_tags(&tags);
     }

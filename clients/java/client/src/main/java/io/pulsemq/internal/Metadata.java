@@ -180,7 +180,7 @@ public final class Metadata {
   public CompletableFuture<MetadataResponse> list(
       Connection broker, ByteBuffer cursor, boolean complete) {
     var request =
-        new MetadataRequest(TopicSelection.ALL, List.of(), List.of(), cursor, 0, complete);
+        new MetadataRequest(TopicSelection.ALL, List.of(), List.of(), cursor, 0).withComplete(complete);
     return send(broker, request);
   }
 

@@ -18,6 +18,8 @@ import java.util.UUID;
  * @param pageTopicsMax Maximum topics per page. 0 uses the broker's default.
  * @param complete True to fail instead of omitting a topic that the node has not heard of.
  *     It needs a controller, and is ignored unless selection is 0.
+ * @param watchEpoch The `metadata_epoch` at which the client has read its topics. If it is
+ *     not 0, the request waits for a later change of any leader.
  */
 public record MetadataRequest(
     int selection,
@@ -25,7 +27,8 @@ public record MetadataRequest(
     List<UUID> ids,
     ByteBuffer cursor,
     long pageTopicsMax,
-    boolean complete) {
+    boolean complete,
+    long watchEpoch) {
   /** Omits the tagged fields. */
   public MetadataRequest(
       int selection,
@@ -33,12 +36,28 @@ public record MetadataRequest(
       List<UUID> ids,
       ByteBuffer cursor,
       long pageTopicsMax) {
-    this(selection, names, ids, cursor, pageTopicsMax, false);
+    this(selection, names, ids, cursor, pageTopicsMax, false, 0);
+  }
+
+  /** Omits the tagged fields after {@code complete}. */
+  public MetadataRequest(
+      int selection,
+      List<String> names,
+      List<UUID> ids,
+      ByteBuffer cursor,
+      long pageTopicsMax,
+      boolean complete) {
+    this(selection, names, ids, cursor, pageTopicsMax, complete, 0);
   }
 
   /** Returns a copy with this tagged field set. */
   public MetadataRequest withComplete(boolean complete) {
-    return new MetadataRequest(selection, names, ids, cursor, pageTopicsMax, complete);
+    return new MetadataRequest(selection, names, ids, cursor, pageTopicsMax, complete, watchEpoch);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public MetadataRequest withWatchEpoch(long watchEpoch) {
+    return new MetadataRequest(selection, names, ids, cursor, pageTopicsMax, complete, watchEpoch);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -49,13 +68,15 @@ public record MetadataRequest(
     ByteBuffer cursor = r.bytes("metadata_request.cursor");
     long pageTopicsMax = r.u32("metadata_request.page_topics_max");
     boolean complete = false;
+    long watchEpoch = 0;
     for (Reader.TaggedFields tags = r.tags("metadata_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> complete = r.bool("metadata_request.complete");
+        case 1 -> watchEpoch = r.u64("metadata_request.watch_epoch");
         default -> tags.skip();
       }
     }
-    return new MetadataRequest(selection, names, ids, cursor, pageTopicsMax, complete);
+    return new MetadataRequest(selection, names, ids, cursor, pageTopicsMax, complete, watchEpoch);
   }
 
   /** Writes the structure. */
@@ -68,6 +89,9 @@ public record MetadataRequest(
     Tags tags = new Tags();
     if (complete) {
       tags.add(0, t -> t.bool(complete));
+    }
+    if (watchEpoch != 0) {
+      tags.add(1, t -> t.u64(watchEpoch));
     }
     w.tags(tags);
   }

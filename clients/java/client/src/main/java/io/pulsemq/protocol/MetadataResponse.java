@@ -21,6 +21,10 @@ import java.util.List;
  * @param failureTimeoutMs How long a broker may be silent before the cluster replaces it as
  *     a leader (cluster.failure-timeout). Clients derive their own failover timing from the
  *     latest value. Absent on a standalone broker and in a cluster below feature level 14.
+ * @param silentNodes The nodes that have stopped responding to this node without closing
+ *     their connections. It is present only in the response to a watch.
+ * @param sameLeaders True in the response to a watch if no leader has changed after
+ *     `watch_epoch`, so the client need not read its topics again.
  */
 public record MetadataResponse(
     long metadataEpoch,
@@ -28,7 +32,9 @@ public record MetadataResponse(
     List<MetadataBroker> brokers,
     List<MetadataTopic> topics,
     ByteBuffer cursor,
-    long failureTimeoutMs) {
+    long failureTimeoutMs,
+    List<Long> silentNodes,
+    boolean sameLeaders) {
   /** Omits the tagged fields. */
   public MetadataResponse(
       long metadataEpoch,
@@ -36,12 +42,45 @@ public record MetadataResponse(
       List<MetadataBroker> brokers,
       List<MetadataTopic> topics,
       ByteBuffer cursor) {
-    this(metadataEpoch, clusterId, brokers, topics, cursor, 0);
+    this(metadataEpoch, clusterId, brokers, topics, cursor, 0, List.of(), false);
+  }
+
+  /** Omits the tagged fields after {@code failureTimeoutMs}. */
+  public MetadataResponse(
+      long metadataEpoch,
+      String clusterId,
+      List<MetadataBroker> brokers,
+      List<MetadataTopic> topics,
+      ByteBuffer cursor,
+      long failureTimeoutMs) {
+    this(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs, List.of(), false);
+  }
+
+  /** Omits the tagged fields after {@code silentNodes}. */
+  public MetadataResponse(
+      long metadataEpoch,
+      String clusterId,
+      List<MetadataBroker> brokers,
+      List<MetadataTopic> topics,
+      ByteBuffer cursor,
+      long failureTimeoutMs,
+      List<Long> silentNodes) {
+    this(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs, silentNodes, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public MetadataResponse withFailureTimeoutMs(long failureTimeoutMs) {
-    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs);
+    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs, silentNodes, sameLeaders);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public MetadataResponse withSilentNodes(List<Long> silentNodes) {
+    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs, silentNodes, sameLeaders);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public MetadataResponse withSameLeaders(boolean sameLeaders) {
+    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs, silentNodes, sameLeaders);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -52,13 +91,17 @@ public record MetadataResponse(
     List<MetadataTopic> topics = r.list("metadata_response.topics", 23, () -> MetadataTopic.read(r));
     ByteBuffer cursor = r.bytes("metadata_response.cursor");
     long failureTimeoutMs = 0;
+    List<Long> silentNodes = List.of();
+    boolean sameLeaders = false;
     for (Reader.TaggedFields tags = r.tags("metadata_response"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> failureTimeoutMs = r.u32("metadata_response.failure_timeout_ms");
+        case 1 -> silentNodes = r.list("metadata_response.silent_nodes", 4, () -> r.u32("metadata_response.silent_nodes"));
+        case 2 -> sameLeaders = r.bool("metadata_response.same_leaders");
         default -> tags.skip();
       }
     }
-    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs);
+    return new MetadataResponse(metadataEpoch, clusterId, brokers, topics, cursor, failureTimeoutMs, silentNodes, sameLeaders);
   }
 
   /** Writes the structure. */
@@ -71,6 +114,12 @@ public record MetadataResponse(
     Tags tags = new Tags();
     if (failureTimeoutMs != 0) {
       tags.add(0, t -> t.u32(failureTimeoutMs));
+    }
+    if (!silentNodes.isEmpty()) {
+      tags.add(1, t -> t.list(silentNodes, x -> t.u32(x)));
+    }
+    if (sameLeaders) {
+      tags.add(2, t -> t.bool(sameLeaders));
     }
     w.tags(tags);
   }

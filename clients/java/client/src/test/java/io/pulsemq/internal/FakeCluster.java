@@ -175,8 +175,8 @@ public final class FakeCluster implements AutoCloseable {
     // Tests of hints need metadata whose version stays the same.
     long epoch = failureTimeoutMillis > 0 ? current.leaderEpoch() : 1;
     var response =
-        new MetadataResponse(
-            epoch, "fake", brokers, topics, ByteBuffer.allocate(0), failureTimeoutMillis);
+        new MetadataResponse(epoch, "fake", brokers, topics, ByteBuffer.allocate(0))
+            .withFailureTimeoutMs(failureTimeoutMillis);
     request.respond(response::write);
   }
 }
