@@ -16,9 +16,11 @@ type CommitOffsetRequest struct {
 	// if nil.)
 	Transaction *TransactionRef
 	// Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to share the next
-	// write's fsync. It still responds only when they are stored. Ignored in a transaction, with `seek`, and before
-	// release 0.8. (Tag 1; omitted if 0.)
+	// write's fsync. It still responds only when they are stored. Ignored in a transaction and with `seek`. (Tag 1;
+	// omitted if 0.)
 	Deferrable bool
+	// With `seek`, also drop a queue group's failed jobs below the offset. (Tag 2; omitted if 0.)
+	Purge bool
 }
 
 // size is the number of bytes that append writes.
@@ -34,6 +36,9 @@ func (m *CommitOffsetRequest) size() int {
 	}
 	if m.Deferrable {
 		n += sizeTag(1, 1)
+	}
+	if m.Purge {
+		n += sizeTag(2, 1)
 	}
 	return n
 }
@@ -55,6 +60,10 @@ func (m *CommitOffsetRequest) append(b []byte) []byte {
 		b = appendTag(b, countAt, 1, 1)
 		b = appendBool(b, m.Deferrable)
 	}
+	if m.Purge {
+		b = appendTag(b, countAt, 2, 1)
+		b = appendBool(b, m.Purge)
+	}
 	return b
 }
 
@@ -71,6 +80,7 @@ func (m *CommitOffsetRequest) decode(r *reader) {
 	}
 	m.Transaction = nil
 	m.Deferrable = false
+	m.Purge = false
 	tags := r.tags("commit_offset_request")
 	for tags.next(r) {
 		switch tags.tag {
@@ -79,6 +89,8 @@ func (m *CommitOffsetRequest) decode(r *reader) {
 			m.Transaction.decode(r)
 		case 1:
 			m.Deferrable = r.bool("commit_offset_request.deferrable")
+		case 2:
+			m.Purge = r.bool("commit_offset_request.purge")
 		default:
 			tags.skip(r)
 		}

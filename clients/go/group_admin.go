@@ -334,7 +334,7 @@ func (a *Admin) SeekGroup(ctx context.Context, group, topic string, offsets map[
 	if err != nil {
 		return err
 	}
-	for _, p := range partitions {
+	for _, p := range partitions { // each leader checks this too, but the other partitions would already be reset
 		if to, sought := offsets[p.Partition]; sought && len(p.DeadPlaces) > 0 && p.DeadPlaces[0].Base < to {
 			return ErrInvalidRequest.Errorf(
 				"queue group %q has dead jobs before offset %d in partition %d of topic %q, which the reset would delete; requeue or discard them first",
@@ -350,7 +350,11 @@ func (a *Admin) PurgeQueue(ctx context.Context, group, topic string, offsets map
 	if _, err := a.seekableQueue(ctx, group, topic); err != nil {
 		return err
 	}
-	return a.seek(ctx, group, commitsTo(topic, offsets), force)
+	commits := commitsTo(topic, offsets)
+	for i := range commits {
+		commits[i].purge = true
+	}
+	return a.seek(ctx, group, commits, force)
 }
 
 func commitsTo(topic string, offsets map[uint32]int64) (commits []commit) {
@@ -411,6 +415,7 @@ type commit struct {
 	metadata   string
 	noWait     bool // fail at once if there is no leader
 	deferrable bool // nobody waits for it, or for the others in its call
+	purge      bool // its call is a seek that may drop a queue group's failed jobs
 }
 
 // committed is the result of a commit.
@@ -484,7 +489,7 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 	var all sync.WaitGroup
 	for leader, list := range leaders {
 		all.Go(func() {
-			request := &proto.CommitOffsetRequest{Group: group, Seek: seek, Deferrable: list[0].deferrable}
+			request := &proto.CommitOffsetRequest{Group: group, Seek: seek, Deferrable: list[0].deferrable, Purge: list[0].purge}
 			for _, k := range list {
 				t := cmp.Or(c.cluster.Cached(k.key.topic), &cluster.Topic{})
 				request.Items = append(request.Items,

@@ -78,7 +78,7 @@ func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	return c.scope.offsetRequest(q, item.TopicID, item.Partition, &mail.CommittedOffset{
 		Op: op, Group: c.request.Group, Owner: item.OwnerEpoch, Offset: offset,
 		LastEpoch: item.LastEpoch, Metadata: item.Metadata, Transaction: c.transaction,
-		Deferrable: c.request.Deferrable,
+		Deferrable: c.request.Deferrable, KeepFailed: c.request.Seek && !c.request.Purge && item.LastEpoch < 0,
 	})
 }
 

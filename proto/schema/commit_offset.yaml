@@ -9,6 +9,10 @@ doc: |-
   has no effect. To lower the offset, set `seek` and use an epoch from FENCE_GROUP. A retry of a seek succeeds and has
   no effect, unless the offset or its owner has changed since.
 
+  A seek replaces all of a queue group's job states in the partition. It fails with INVALID_REQUEST if the group has a job
+  below the offset that is dead or waits for its dead-letter topic. That check is skipped with `purge`, and for a mirror's
+  copy of an offset, which has a `last_epoch`.
+
   Only the group member that owns a partition can commit its offset. A member takes ownership by sending FETCH_OFFSETS
   with the owner epoch from its assignment, and owns the partition once that request succeeds. After a group is deleted,
   commits from its former members are rejected like those of any previous owner.
@@ -20,7 +24,8 @@ request:
     - {name: items, type: '[]commit_offset_item', doc: 'One item per partition.'}
   tagged:
     - {tag: 0, name: transaction, type: transaction_ref, doc: 'The offsets take effect only if this transaction commits. It cannot be combined with `seek`.'}
-    - {tag: 1, name: deferrable, type: bool, doc: 'Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to share the next write''s fsync. It still responds only when they are stored. Ignored in a transaction, with `seek`, and before release 0.8.'}
+    - {tag: 1, name: deferrable, type: bool, doc: 'Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to share the next write''s fsync. It still responds only when they are stored. Ignored in a transaction and with `seek`.'}
+    - {tag: 2, name: purge, type: bool, doc: 'With `seek`, also drop a queue group''s failed jobs below the offset.'}
 response:
   doc: Reports the committed offsets.
   fields:

@@ -61,6 +61,8 @@ type CommittedOffset struct {
 	Metadata  string
 	// Deferrable says that nobody is waiting for an OffsetCommit, so it may wait for another commit.
 	Deferrable bool
+	// KeepFailed rejects an OffsetSeek that would drop a queue group's failed jobs.
+	KeepFailed bool
 	// Transaction is set for an OffsetCommit or OffsetDeadLetters that is part of a transaction.
 	Transaction *Transaction
 	Message     proto.Message

@@ -76,6 +76,10 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 		cs.delayChange(c.Group, nil, cs.resume(*r))
 		return
 	}
+	if err := cs.checkKeepsFailed(c); err != nil {
+		m.Reject(r, err)
+		return
+	}
 	if e.Kind == offsetstate.Own && cs.hasStagedOffset(c.Group) {
 		cs.delayTakeover(*r, c.Owner > known.Owner)
 		return
@@ -112,6 +116,21 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 	w.Waiter, w.deferrable = w, c.Deferrable && e.Kind == offsetstate.Commit
 	m.StartTimeout(&w.RequestTimeout, r)
 	cs.Write(&w.Write)
+}
+
+// checkKeepsFailed rejects a reset that would drop failed jobs, which may have no other copy.
+func (cs *Log) checkKeepsFailed(c *mail.CommittedOffset) *proto.Error {
+	if !c.KeepFailed {
+		return nil
+	}
+	for _, w := range cs.Table.Windows(c.Group) {
+		if w.HasFailedBelow(c.Offset) {
+			return proto.CodeInvalidRequest.Errorf(
+				"queue group %s has dead jobs before offset %d in partition %d, which the reset would delete; requeue or discard them first, or purge the queue",
+				core.Quote(c.Group), c.Offset, cs.Number)
+		}
+	}
+	return nil
 }
 
 // lowestOffset returns the lowest offset that a request may store. A mirror copies a consumer group's offset even if

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -127,4 +128,33 @@ func TestSeekWithPendingRequests(t *testing.T) {
 		t.Errorf("settled %v", settled)
 	}
 	a.WantState(12, 12, 8, 0, 0, 0)
+}
+
+func TestASeekKeepsFailedJobs(t *testing.T) {
+	queuetest.EachQueueKind(t, func(t *testing.T, settings ...string) {
+		n, id := shardtest.NewQueue(t, 10, settings...)
+		w := n.Worker(id, 1)
+		w.Lease(0)
+		w.Credit(10)
+		w.MustSettle(shardtest.Outcome(proto.SettlementReject, 1, 3, 4))
+		seek := func(offset int64) *proto.Error {
+			_, err := n.CommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: offset, KeepFailed: true})
+			return err
+		}
+		wantRefusal := func(when string) {
+			t.Helper()
+			if err := seek(4); err == nil || err.Code != proto.CodeInvalidRequest || queuetest.QueueMetrics(n, id).DeadNow != 1 {
+				t.Fatalf("%s: a seek past the dead job returned %v, want INVALID_REQUEST and no change", when, err)
+			}
+		}
+		wantRefusal("among running jobs")
+		w.Ack(1, 0, 3)
+		w.Ack(1, 4, 10)
+		wantRefusal("below the window")
+		shardtest.PowerLoss(n)
+		wantRefusal("after a power loss")
+		if err := seek(3); err != nil {
+			t.Fatalf("a seek that runs the dead job again returned %v", err)
+		}
+	})
 }

@@ -251,6 +251,9 @@ func TestTheArchiveFollowsItsTopicAndGroup(t *testing.T) {
 	added := n.View.TopicByName("jobs").Partitions[1].ID
 	queuetest.Produce(n, added, proto.CodecNone, "ab")
 	other := queuetest.FailJobs(n, added, 0, 2, 0)
+	if _, err := n.CommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 3, KeepFailed: true}); err == nil {
+		t.Error("a reset that isn't a purge dropped an archived job")
+	}
 	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 3})
 	passSlowly(n, 5*time.Minute)
 	wantDead(w)

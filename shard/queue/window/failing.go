@@ -15,6 +15,18 @@ func (w *Window) OldestDead() (offset int64, found bool) {
 	return w.firstWhere(func(_ slot, r *record) bool { return r.state == Dead })
 }
 
+// HasFailedBelow reports whether a job below an offset is dead, archived, or waiting to be dead-lettered.
+func (w *Window) HasFailedBelow(offset int64) bool {
+	if len(w.deadRanges) > 0 && w.deadRanges[0].base < offset {
+		return true
+	}
+	if _, archived := w.Spans.Find(0, offset); archived {
+		return true
+	}
+	first, found := w.firstWhere(func(_ slot, r *record) bool { return r.state == Dead || r.state == DeadLettering })
+	return found && first < offset
+}
+
 // OldestBetweenAttempts returns the offset of the first record that TakeBetweenAttempts would take.
 func (w *Window) OldestBetweenAttempts(attemptsMax uint16) (offset int64, found bool) {
 	return w.firstWhere(func(i slot, r *record) bool { return w.isBetweenAttempts(i, r, attemptsMax) })

@@ -18,9 +18,11 @@ export interface CommitOffsetRequest {
   /**
    * Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to
    * share the next write's fsync. It still responds only when they are stored. Ignored in a
-   * transaction, with `seek`, and before release 0.8.
+   * transaction and with `seek`.
    */
   deferrable?: boolean;
+  /** With `seek`, also drop a queue group's failed jobs below the offset. */
+  purge?: boolean;
 }
 
 export function readCommitOffsetRequest(r: Reader): CommitOffsetRequest {
@@ -36,6 +38,9 @@ export function readCommitOffsetRequest(r: Reader): CommitOffsetRequest {
         return true;
       case 1:
         m.deferrable = r.bool('commit_offset_request.deferrable');
+        return true;
+      case 2:
+        m.purge = r.bool('commit_offset_request.purge');
         return true;
       default:
         return false;
@@ -61,6 +66,12 @@ export function writeCommitOffsetRequest(w: Writer, m: CommitOffsetRequest): voi
   if (deferrable === true) {
     tags.add(1, (t) => {
       t.bool(deferrable);
+    });
+  }
+  const purge = m.purge;
+  if (purge === true) {
+    tags.add(2, (t) => {
+      t.bool(purge);
     });
   }
   w.tags(tags);

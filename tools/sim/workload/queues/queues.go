@@ -316,7 +316,7 @@ func (c *queueGroup) seek(force bool) {
 			if !ok || w.Healed || c.deleting {
 				return
 			}
-			commit := &proto.CommitOffsetRequest{Group: c.name, Seek: true}
+			commit := &proto.CommitOffsetRequest{Group: c.name, Seek: true, Purge: true}
 			var asked []*partitionState
 			for _, s := range c.partitions {
 				l := s.log

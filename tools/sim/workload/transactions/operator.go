@@ -113,7 +113,7 @@ func (a *application) fenceAndChange(k *caller, done func()) {
 			return
 		}
 		seek := func(h *client.History, then func()) {
-			step(client.NativePartition(h), &proto.CommitOffsetRequest{Group: a.group, Seek: true,
+			step(client.NativePartition(h), &proto.CommitOffsetRequest{Group: a.group, Seek: true, Purge: true,
 				Items: []proto.CommitOffsetItem{{TopicID: h.Topic.ID, Partition: h.Number,
 					OwnerEpoch: m.(*proto.FenceGroupResponse).Epoch, LastEpoch: -1}}},
 				func(proto.Message) { then() })

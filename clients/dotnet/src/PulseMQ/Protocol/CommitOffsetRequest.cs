@@ -28,9 +28,12 @@ public sealed record CommitOffsetRequest : IMessage<CommitOffsetRequest>
     /// <summary>
     /// Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to
     /// share the next write's fsync. It still responds only when they are stored. Ignored in a
-    /// transaction, with `seek`, and before release 0.8.
+    /// transaction and with `seek`.
     /// </summary>
     public bool Deferrable { get; set; }
+
+    /// <summary>With `seek`, also drop a queue group's failed jobs below the offset.</summary>
+    public bool Purge { get; set; }
 
     /// <inheritdoc/>
     public static byte Command => 23;
@@ -60,6 +63,9 @@ public sealed record CommitOffsetRequest : IMessage<CommitOffsetRequest>
                 case 1:
                     m.Deferrable = r.Bool("commit_offset_request.deferrable");
                     break;
+                case 2:
+                    m.Purge = r.Bool("commit_offset_request.purge");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -82,6 +88,10 @@ public sealed record CommitOffsetRequest : IMessage<CommitOffsetRequest>
         if (Deferrable)
         {
             tags.Add(1, t => t.Bool(Deferrable));
+        }
+        if (Purge)
+        {
+            tags.Add(2, t => t.Bool(Purge));
         }
         w.Tags(tags);
     }

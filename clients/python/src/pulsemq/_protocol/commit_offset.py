@@ -19,7 +19,8 @@ class CommitOffsetRequest(Message):
         combined with `seek`.
     deferrable: Nobody is waiting for the response, so the broker may hold the offsets
         for up to 5 ms to share the next write's fsync. It still responds only when they are
-        stored. Ignored in a transaction, with `seek`, and before release 0.8.
+        stored. Ignored in a transaction and with `seek`.
+    purge: With `seek`, also drop a queue group's failed jobs below the offset.
     """
 
     __slots__ = (
@@ -28,6 +29,7 @@ class CommitOffsetRequest(Message):
         "items",
         "transaction",
         "deferrable",
+        "purge",
     )
     COMMAND = 23
     VERSION = 1
@@ -40,12 +42,14 @@ class CommitOffsetRequest(Message):
         items: list[CommitOffsetItem],
         transaction: TransactionRef | None = None,
         deferrable: bool = False,
+        purge: bool = False,
     ) -> None:
         self.group = group
         self.seek = seek
         self.items = items
         self.transaction = transaction
         self.deferrable = deferrable
+        self.purge = purge
 
     @classmethod
     def read(cls, r: Reader) -> CommitOffsetRequest:
@@ -54,11 +58,14 @@ class CommitOffsetRequest(Message):
         items = [CommitOffsetItem.read(r) for _ in range(r.count("commit_offset_request.items", 42))]
         transaction: TransactionRef | None = None
         deferrable: bool = False
+        purge: bool = False
         for tag in r.tags("commit_offset_request"):
             if tag == 0:
                 transaction = TransactionRef.read(r)
             elif tag == 1:
                 deferrable = r.bool("commit_offset_request.deferrable")
+            elif tag == 2:
+                purge = r.bool("commit_offset_request.purge")
             else:
                 r.skip_value()
         return cls(
@@ -67,6 +74,7 @@ class CommitOffsetRequest(Message):
             items,
             transaction,
             deferrable,
+            purge,
         )
 
     def write(self, b: bytearray) -> None:
@@ -84,6 +92,10 @@ class CommitOffsetRequest(Message):
             value = bytearray()
             value.append(self.deferrable)
             tags.add(1, value)
+        if self.purge:
+            value = bytearray()
+            value.append(self.purge)
+            tags.add(2, value)
         tags.end(b)
 
 

@@ -21,8 +21,10 @@ pub struct CommitOffsetRequest {
     pub transaction: Option<TransactionRef>,
     /// Nobody is waiting for the response, so the broker may hold the offsets for up to 5 ms to
     /// share the next write's fsync. It still responds only when they are stored. Ignored in a
-    /// transaction, with `seek`, and before release 0.8.
+    /// transaction and with `seek`.
     pub deferrable: bool,
+    /// With `seek`, also drop a queue group's failed jobs below the offset.
+    pub purge: bool,
 }
 
 impl Structure for CommitOffsetRequest {
@@ -37,6 +39,7 @@ impl Structure for CommitOffsetRequest {
             match tag {
                 0 => m.transaction = Some(TransactionRef::read(r)?),
                 1 => m.deferrable = r.bool("commit_offset_request.deferrable")?,
+                2 => m.purge = r.bool("commit_offset_request.purge")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -54,6 +57,9 @@ impl Structure for CommitOffsetRequest {
         }
         if self.deferrable {
             tags.add(1, |b| b.put_number(u8::from(self.deferrable)));
+        }
+        if self.purge {
+            tags.add(2, |b| b.put_number(u8::from(self.purge)));
         }
         b.put_tags(&tags);
     }

@@ -17,20 +17,22 @@ import java.util.List;
  *     combined with `seek`.
  * @param deferrable Nobody is waiting for the response, so the broker may hold the offsets
  *     for up to 5 ms to share the next write's fsync. It still responds only when they are
- *     stored. Ignored in a transaction, with `seek`, and before release 0.8.
+ *     stored. Ignored in a transaction and with `seek`.
+ * @param purge With `seek`, also drop a queue group's failed jobs below the offset.
  */
 public record CommitOffsetRequest(
     String group,
     boolean seek,
     List<CommitOffsetItem> items,
     TransactionRef transaction,
-    boolean deferrable) {
+    boolean deferrable,
+    boolean purge) {
   /** Omits the tagged fields. */
   public CommitOffsetRequest(
       String group,
       boolean seek,
       List<CommitOffsetItem> items) {
-    this(group, seek, items, null, false);
+    this(group, seek, items, null, false, false);
   }
 
   /** Omits the tagged fields after {@code transaction}. */
@@ -39,17 +41,32 @@ public record CommitOffsetRequest(
       boolean seek,
       List<CommitOffsetItem> items,
       TransactionRef transaction) {
-    this(group, seek, items, transaction, false);
+    this(group, seek, items, transaction, false, false);
+  }
+
+  /** Omits the tagged fields after {@code deferrable}. */
+  public CommitOffsetRequest(
+      String group,
+      boolean seek,
+      List<CommitOffsetItem> items,
+      TransactionRef transaction,
+      boolean deferrable) {
+    this(group, seek, items, transaction, deferrable, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public CommitOffsetRequest withTransaction(TransactionRef transaction) {
-    return new CommitOffsetRequest(group, seek, items, transaction, deferrable);
+    return new CommitOffsetRequest(group, seek, items, transaction, deferrable, purge);
   }
 
   /** Returns a copy with this tagged field set. */
   public CommitOffsetRequest withDeferrable(boolean deferrable) {
-    return new CommitOffsetRequest(group, seek, items, transaction, deferrable);
+    return new CommitOffsetRequest(group, seek, items, transaction, deferrable, purge);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public CommitOffsetRequest withPurge(boolean purge) {
+    return new CommitOffsetRequest(group, seek, items, transaction, deferrable, purge);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -59,14 +76,16 @@ public record CommitOffsetRequest(
     List<CommitOffsetItem> items = r.list("commit_offset_request.items", 42, () -> CommitOffsetItem.read(r));
     TransactionRef transaction = null;
     boolean deferrable = false;
+    boolean purge = false;
     for (Reader.TaggedFields tags = r.tags("commit_offset_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> transaction = TransactionRef.read(r);
         case 1 -> deferrable = r.bool("commit_offset_request.deferrable");
+        case 2 -> purge = r.bool("commit_offset_request.purge");
         default -> tags.skip();
       }
     }
-    return new CommitOffsetRequest(group, seek, items, transaction, deferrable);
+    return new CommitOffsetRequest(group, seek, items, transaction, deferrable, purge);
   }
 
   /** Writes the structure. */
@@ -80,6 +99,9 @@ public record CommitOffsetRequest(
     }
     if (deferrable) {
       tags.add(1, t -> t.bool(deferrable));
+    }
+    if (purge) {
+      tags.add(2, t -> t.bool(purge));
     }
     w.tags(tags);
   }
