@@ -5,9 +5,9 @@ import "fmt"
 // Level is a feature level. It versions everything that a build may write to disk and an older
 // build cannot read: frame kinds, flags, metadata commands and state versions.
 //
-// A build reads every level that it knows, but writes only what its cluster's finalized level
-// allows. The previous release can therefore still open the data directory until the upgrade is
-// finalized. A released level is frozen, and later changes use the next number.
+// A build reads every level that it knows, and serves at LevelFloor or LevelNewest. It writes only what
+// its cluster's finalized level allows, so the previous release can still open the data directory until
+// the upgrade is finalized. A released level is frozen, and later changes use the next number.
 type Level uint16
 
 const (
@@ -63,6 +63,10 @@ const (
 
 // LevelNewest is the newest level that this build reads.
 const LevelNewest = levelNext - 1
+
+// LevelFloor is the lowest level at which this build serves. It is the previous release's newest level.
+// Startup migrates data of a lower level to LevelNewest (ADR 30).
+const LevelFloor = LevelIntegrity
 
 // levels lists the features of each level and the release that introduced it.
 var levels = [...]struct{ brings, since string }{
