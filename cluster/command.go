@@ -50,6 +50,7 @@ const (
 	kindLeaderRacksSet     = 33
 	kindTopicUnpin         = 34
 	kindRetentionDefaults  = 35
+	kindFeatureRaise       = 36
 	kindAccessAlterChecked = 39 // AccessAlter that must leave an administrator who can sign in
 	kindGuarded            = 40
 	kindQueueAlter         = 56
@@ -92,6 +93,7 @@ var commandKinds = map[uint8]struct {
 	kindLeaderRacksSet:          {core.LevelHandover, func() Command { return new(LeaderRacksSet) }},
 	kindTopicUnpin:              {core.LevelHandover, func() Command { return new(TopicUnpin) }},
 	kindRetentionDefaults:       {core.LevelSafeDefaults, func() Command { return new(RetentionDefaults) }},
+	kindFeatureRaise:            {core.LevelFirst, func() Command { return new(FeatureRaise) }},
 	kindAccessAlterChecked:      {core.LevelIntegrity, func() Command { return &AccessAlter{access.Alteration{SignIn: access.Passwords}} }},
 	kindGuarded:                 {core.LevelSafeguards, func() Command { return new(Guarded) }},
 	kindQueueAlter:              {core.LevelQueues, func() Command { return new(QueueAlter) }},

@@ -60,6 +60,12 @@ func (m *Metadata) featureFinalize(level core.Level, change *Change) *proto.Erro
 				level, n.ID, n.Level)
 		}
 	}
+	m.setLevel(level, change)
+	return nil
+}
+
+// setLevel raises the feature level, and adds the settings that existing topics need at that level.
+func (m *Metadata) setLevel(level core.Level, change *Change) {
 	if m.featureLevel < core.LevelSafeguards && level >= core.LevelSafeguards {
 		m.pinRetention()
 	}
@@ -72,7 +78,6 @@ func (m *Metadata) featureFinalize(level core.Level, change *Change) *proto.Erro
 		}
 	}
 	m.adjustCoordinatorTopics()
-	return nil
 }
 
 // pinRetention sets retention.unfinished=delete on every existing topic, so that none changes its

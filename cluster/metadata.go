@@ -94,6 +94,8 @@ type Change struct {
 	Defaults bool
 	// Kept lists the former defaults that topics have kept.
 	Kept []KeptDefault
+	// Raised is set by a FeatureRaise.
+	Raised Raised
 	// Partitions lists the partitions whose leader, voters or plan changed.
 	Partitions []core.PartitionID
 	// ProducerFirst and ProducerCount are the block that was reserved.
@@ -225,6 +227,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		err = m.nodeRegister(c)
 	case *FeatureFinalize:
 		err = m.featureFinalize(c.Level, change)
+	case *FeatureRaise:
+		m.featureRaise(c.Level, change)
 	case *NodeStart:
 		err = m.nodeStart(c)
 	case *NodeDrain:
