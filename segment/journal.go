@@ -142,7 +142,7 @@ type journal struct {
 	opening  int            // number of files being opened at startup
 	retry    []*core.DiskOp // operations that did not fit in the disk queue
 	recycler recycler
-	pinned   bool // no file may be recycled; see holdLater
+	pinned   bool // no file may be recycled; see holdLater and StartPartial
 
 	entries  []byte // reusable buffer for checkpoint entries
 	boot     uint64 // the boot number recorded in the journal

@@ -114,15 +114,8 @@ func (j *journal) header(f *journalFile) *format.FileHeader {
 // startFile switches to a free journal file at startup. A series of interrupted startups can use up
 // all free files, in which case it adds one.
 func (j *journal) startFile() error {
-	if len(j.free) == 0 {
-		listed, err := j.dataDir.AddJournal(j.shard, j.live[len(j.live)-1].bytes)
-		if err != nil {
-			return fmt.Errorf("cannot add a journal file: %w", err)
-		}
-		j.free = append(j.free, &journalFile{
-			number: listed.Number, path: format.JournalPath(j.dataDir.Layout(), j.shard,
-				listed.Number), bytes: listed.Bytes, zeroed: listed.Bytes,
-		})
+	if err := j.ensureFreeFile(); err != nil {
+		return err
 	}
 	f := j.free[0]
 	j.free = append(j.free[:0], j.free[1:]...)
@@ -150,6 +143,22 @@ func (j *journal) startFile() error {
 	}
 	j.live = append(j.live, f)
 	j.current, j.position = f, format.FileHeaderBytes
+	return nil
+}
+
+// ensureFreeFile adds a journal file if none is free. It blocks.
+func (j *journal) ensureFreeFile() error {
+	if len(j.free) > 0 {
+		return nil
+	}
+	listed, err := j.dataDir.AddJournal(j.shard, j.live[len(j.live)-1].bytes)
+	if err != nil {
+		return fmt.Errorf("cannot add a journal file: %w", err)
+	}
+	j.free = append(j.free, &journalFile{
+		number: listed.Number, path: format.JournalPath(j.dataDir.Layout(), j.shard,
+			listed.Number), bytes: listed.Bytes, zeroed: listed.Bytes,
+	})
 	return nil
 }
 

@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"errors"
+
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -28,4 +30,21 @@ func (s *Store) Start() {
 	s.journal.start()
 	s.scrubber.journal.journal = s.journal
 	s.scrubber.resume()
+}
+
+// StartPartial is Start for a store that has opened only some of its logs, or none. It leaves the others as they are,
+// for the next startup: the journal is not recycled, nothing is scrubbed or deleted, and a shutdown counts as clean
+// only if the previous one did. It blocks.
+func (s *Store) StartPartial() error {
+	core.Assert(!s.started, "a store starts once")
+	// Only a new file can make room in a pinned journal. On a full disk, the journal's reserve has to do.
+	if err := s.journal.ensureFreeFile(); err != nil && !errors.Is(err, core.ErrDiskFull) {
+		return err
+	}
+	s.started, s.partial, s.journal.pinned = true, true, true
+	s.stopUnclean = !s.replay.Clean
+	s.replay.source.Close()
+	s.replay = nil
+	s.journal.start()
+	return nil
 }

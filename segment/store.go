@@ -42,7 +42,8 @@ type Store struct {
 	failedToOpen []*LogIdentity            // logs that could not be opened
 	// stopStuckAt is when a shutdown discards the frames that do not fit in the journal.
 	stopStuckAt int64
-	stopUnclean bool // the shutdown discarded checkpoints
+	stopUnclean bool // the shutdown discarded checkpoints, or some logs have not recovered from a crash
+	partial     bool // see StartPartial
 }
 
 // Err returns an error once a journal write or fsync has failed. Nothing in doubt is acked after

@@ -65,6 +65,9 @@ func (s *Store) Tick(now int64) {
 	}
 	s.tails.evictExcess()
 	s.preallocator.submit()
+	if s.partial {
+		return
+	}
 	s.compactor.tick(visits)
 	s.scrubber.tick()
 	s.checkCorruption()
@@ -156,7 +159,7 @@ func (s *Store) tickLog(l *Log, flushes *int) bool {
 	if s.snapshots.due(l) {
 		s.snapshots.take(l)
 	}
-	if s.mono >= l.retention.at {
+	if s.mono >= l.retention.at && !s.partial {
 		// The check is due one round early, so that it runs within RetainNanos.
 		l.retention.at = s.mono + max(s.options.RetainNanos-s.roundLength(), 1)
 		s.applyRetention(l)

@@ -113,7 +113,7 @@ func (d *Dir) checkJournalMove(o *Options, level core.Level) error {
 	if d.journalDir.Path != "" || o.JournalDir == "" || level >= core.LevelSafeguards {
 		return nil
 	}
-	return fmt.Errorf("storage.journal-dir needs feature level %d, but the data directory is at level %d; start without the setting, finalize the upgrade, and then set it (nothing was changed)",
+	return fmt.Errorf("storage.journal-dir needs feature level %d, but the data directory is at level %d; start once without the setting, and then set it (nothing was changed)",
 		core.LevelSafeguards, level)
 }
 
