@@ -71,11 +71,25 @@ func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 		return fmt.Errorf("cannot quarantine data of unknown partitions: %w", err)
 	}
 	m.Store.Start()
+	m.startReplicas()
+	return nil
+}
+
+func (m *Machine) startReplicas() {
 	m.EndDowntime()
 	m.replicas.reopener.scheduleRound()
 	if m.clustered() {
 		m.replicas.start()
 	}
+}
+
+// ServeMigration is Serve for a startup that only raises the feature level. It changes no partition's files, and
+// needs no disk space.
+func (m *Machine) ServeMigration() error {
+	if err := m.Store.StartPartial(); err != nil {
+		return err
+	}
+	m.startReplicas()
 	return nil
 }
 

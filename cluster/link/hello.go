@@ -28,7 +28,8 @@ type DirectoryID [16]byte
 func (c ClusterID) String() string   { return hex.EncodeToString(c[:]) }
 func (i DirectoryID) String() string { return hex.EncodeToString(i[:]) }
 
-// Levels are the feature levels that a build can read.
+// Levels decide whether two nodes can link. Newest is the newest feature level that a node's build reads,
+// and Oldest is the level that the node requires of its peers.
 type Levels struct{ Oldest, Newest core.Level }
 
 // Hello identifies a node. It applies to the whole connection, and later frames don't repeat it.
@@ -213,7 +214,7 @@ func (own *Hello) reject(peer *Hello, registered func(core.NodeID) (Registration
 			own.Node)
 	case peer.Levels.Oldest > own.Levels.Newest || own.Levels.Oldest > peer.Levels.Newest:
 		return no(ReasonLevels,
-			"node %d supports feature levels %d to %d, but node %d supports %d to %d: upgrade the older node to an intermediate release first",
+			"node %d supports feature levels %d to %d, but node %d supports %d to %d: upgrade the older node",
 			peer.Node, peer.Levels.Oldest, peer.Levels.Newest, own.Node, own.Levels.Oldest,
 			own.Levels.Newest)
 	}

@@ -18,7 +18,7 @@ const (
 	ReasonReplaced                      // a newer connection for the same link
 	ReasonRemoved                       // the link was removed
 	ReasonDuplicateID                   // another node has the same ID
-	ReasonRetired                       // decommissioned or replaced; 0.2 gets ReasonDirectoryID
+	ReasonRetired                       // decommissioned or replaced
 )
 
 const (

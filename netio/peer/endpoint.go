@@ -42,7 +42,7 @@ func (r *endpoint) init(s *shared, owner link.Owner) {
 	r.Peers = link.NewPeers(link.Self{
 		Hello: link.Hello{Node: o.Node, DirectoryID: o.DirectoryID, Start: o.Start,
 			History: o.History, Recovering: o.Mail.Recovering, Name: o.ClusterName,
-			Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelNewest},
+			Levels: link.Levels{Oldest: core.LevelFloor, Newest: core.LevelNewest},
 			Shards: len(o.Mail.Shards), Credit: o.Mail.Credit},
 		Registered: r.registered, Reject: r.checkPeer, Clocks: &s.clocks,
 	}, owner)
@@ -60,9 +60,22 @@ func (r *endpoint) loadView() bool {
 	if r.isMember(&self.Hello) {
 		self.Hello.Epoch = view.Epoch()
 	}
+	self.Hello.Levels.Oldest = requiredLevel(view)
 	self.Hello.Cluster = link.ClusterID{} // stays zero while the node belongs to no cluster
 	_, _ = hex.Decode(self.Hello.Cluster[:], []byte(view.ClusterID()))
 	return true
+}
+
+// requiredLevel returns the feature level that a peer must support. Below core.LevelFloor that is the newest, because
+// the cluster is about to be raised to it, which the previous release can't follow.
+func requiredLevel(view core.View) core.Level {
+	switch {
+	case view.Epoch() == 0: // the node has not joined a cluster yet
+		return core.LevelFloor
+	case view.Level() < core.LevelFloor:
+		return core.LevelNewest
+	}
+	return view.Level()
 }
 
 // closeRejected closes the connections that the metadata no longer allows.

@@ -27,7 +27,7 @@ func (n *socketNode) dial() net.Conn {
 // openLink opens a replication link as node 2, and returns nil if it is accepted.
 func openLink(socket net.Conn, shard core.ShardID) error {
 	if _, err := socket.Write(link.AppendHello(nil, &link.Hello{Node: 2, DirectoryID: [16]byte{2},
-		Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelCluster},
+		Levels: link.Levels{Oldest: core.LevelFloor, Newest: core.LevelNewest},
 		Shards: 2, Link: shard, Credit: 1 << 20})); err != nil {
 		return err
 	}

@@ -95,11 +95,7 @@ func (r *endpoint) isMember(node *link.Hello) bool {
 // because Raft no longer sends it anything.
 func (r *endpoint) checkPeer(peer *link.Hello) *link.Rejection {
 	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.DirectoryID) {
-		reason := link.ReasonRetired
-		if peer.Levels.Newest < core.LevelSafeguards {
-			reason = link.ReasonDirectoryID
-		}
-		return &link.Rejection{Reason: reason, Text: fmt.Sprintf(
+		return &link.Rejection{Reason: link.ReasonRetired, Text: fmt.Sprintf(
 			"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start the node with an empty directory",
 			peer.Node)}
 	}

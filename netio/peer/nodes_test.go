@@ -267,7 +267,7 @@ func TestDataAfterHelloIsNotLost(t *testing.T) {
 			socket = tls.Client(socket, config)
 		}
 		b := link.AppendHello(nil, &link.Hello{Node: 2, DirectoryID: [16]byte{2}, Shards: 4, Link: 3,
-			Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelCluster}, Credit: 1 << 20})
+			Levels: link.Levels{Oldest: core.LevelFloor, Newest: core.LevelNewest}, Credit: 1 << 20})
 		b = link.AppendBatch(b, 1, 6, []link.Entry{{Partition: 6, Bytes: size}}, size)
 		if _, err := socket.Write(append(b, frameOf(size)...)); err != nil {
 			t.Fatal(err)

@@ -40,7 +40,7 @@ func probe(ctx context.Context, address string, o NodesOptions) (inCluster bool,
 		stream = tls.Client(socket, config)
 	}
 	if _, err := stream.Write(link.AppendHello(nil, &link.Hello{Node: o.Node, Name: o.ClusterName,
-		Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelNewest}, Shards: 1,
+		Levels: link.Levels{Oldest: core.LevelFloor, Newest: core.LevelNewest}, Shards: 1,
 		Link: link.Control, Credit: probeCredit})); err != nil {
 		return false, err
 	}

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/blockdev"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -76,7 +75,7 @@ func (n *Node) renewJournalToken() {
 	defer ticker.Stop()
 	var age time.Duration // of the token
 	var covered uint64    // the bytes that were written before the token
-	for warned := false; ; {
+	for {
 		select {
 		case <-n.finished:
 			return
@@ -91,7 +90,6 @@ func (n *Node) renewJournalToken() {
 		if err := n.dataDir.RenewJournalToken(false); err != nil {
 			n.options.Log.Warn("cannot update the journal directory's token; will retry", "error", err)
 		}
-		warned = warned || n.warnAboutRollback() // by now, a new node knows its cluster's level
 	}
 }
 
@@ -101,20 +99,4 @@ func (n *Node) writtenBytes() (sum uint64) {
 		sum += l.writtenBytes.Load()
 	}
 	return sum
-}
-
-// warnAboutRollback logs a warning, and returns true, if the journal directory would keep the
-// previous release from starting. A new data directory accepts storage.journal-dir before the node
-// has learned its cluster's feature level.
-func (n *Node) warnAboutRollback() bool {
-	if n.dataDir.JournalDir() == "" {
-		return false
-	}
-	level, err := format.ReadLevel(n.options.Disks.FS())
-	if err != nil || level >= core.LevelSafeguards {
-		return false
-	}
-	n.options.Log.Warn("this node uses storage.journal-dir, but has not reached feature level 5; before you roll it back, run it once on this release without that setting",
-		"journal_dir", n.dataDir.JournalDir(), "feature_level", int(level))
-	return true
 }

@@ -22,11 +22,11 @@ func openWithJournalDir(data, journal *mem.FS) (*datadir.Dir, error) {
 
 // startTokenTimer starts only the token timer of a new node. The returned function stops the timer
 // and returns the node's log.
-func startTokenTimer(t *testing.T, data, journal *mem.FS, level core.Level, shards ...*Loop) (stop func() string) {
+func startTokenTimer(t *testing.T, data, journal *mem.FS, shards ...*Loop) (stop func() string) {
 	t.Helper()
 	dir, err := openWithJournalDir(data, journal)
 	if err == nil {
-		err = dir.RaiseLevel(level)
+		err = dir.RaiseLevel(core.LevelNewest)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func afterPowerLoss(drive *mem.FS) *mem.FS {
 func TestTokenTimerMakesOldCopiesStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		data, journal := mem.New(), mem.New()
-		stop := startTokenTimer(t, data, journal, core.LevelSafeguards)
+		stop := startTokenTimer(t, data, journal)
 		passTokenIntervals(1)
 		old := afterPowerLoss(journal)
 		passTokenIntervals(1)
@@ -73,7 +73,7 @@ func TestTokenTimerMakesOldCopiesStale(t *testing.T) {
 func TestWriteMakesOldCopiesStaleWithinSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		data, journal, busy := mem.New(), mem.New(), &Loop{}
-		defer startTokenTimer(t, data, journal, core.LevelSafeguards, busy, &Loop{})()
+		defer startTokenTimer(t, data, journal, busy, &Loop{})()
 		for i, step := range []struct {
 			written uint64
 			wait    time.Duration
@@ -117,7 +117,7 @@ func TestFailedTokenRenewalKeepsTheDirectoriesMatched(t *testing.T) {
 		for failing := range 2 {
 			for skip, hit := 0, true; hit; skip++ {
 				drives := [2]*mem.FS{mem.New(), mem.New()}
-				stop := startTokenTimer(t, drives[0], drives[1], core.LevelSafeguards)
+				stop := startTokenTimer(t, drives[0], drives[1])
 				fault := drives[failing].Inject(&mem.Fault{Skip: skip, Count: 1})
 				for renewal := 1; renewal <= 2; renewal++ {
 					passTokenIntervals(1)
@@ -132,28 +132,6 @@ func TestFailedTokenRenewalKeepsTheDirectoriesMatched(t *testing.T) {
 					t.Errorf("drive %d: the failure was not logged: %q", failing, log)
 				}
 			}
-		}
-	})
-}
-
-func TestJournalDirBelowLevel5WarnsAboutRollback(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		data, journal := mem.New(), mem.New()
-		stop := startTokenTimer(t, data, journal, core.LevelSafeguards-1)
-		passTokenIntervals(3)
-		if log := stop(); strings.Count(log, "before you roll it back") != 1 {
-			t.Errorf("want one warning, got %q", log)
-		}
-
-		// Following the advice must leave a layout file that release 0.2 can read.
-		dir, err := datadir.Open(data, datadir.Options{Shards: 1, JournalBytes: 3 << 20,
-			JournalFileBytes: 1 << 20, Path: "/data",
-			OpenJournalDir: func(string) (core.FS, error) { return journal, nil }})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if layout, err := format.ReadLayout(data, dir.DirectoryID); err != nil || layout.JournalDir.Path != "" {
-			t.Errorf("the layout has the journal directory %q, error %v", layout.JournalDir.Path, err)
 		}
 	})
 }

@@ -30,7 +30,9 @@ type Node struct {
 	Starts uint64
 	// History lists the recent startups of the data directory, as of this startup.
 	History *core.History
-	level   core.Level // of a cluster node's data directory, as of this startup
+	level   core.Level // of the data directory, as of this startup
+	// migrating is true if this startup only raises the feature level.
+	migrating bool
 	// Unavailable holds one error for each partition that could not be opened.
 	Unavailable []error
 
@@ -127,7 +129,6 @@ func (n *Node) Stop(limit time.Duration) error {
 	if err := n.Err(); err != nil {
 		return err
 	}
-	n.warnAboutRollback()
 	return n.dataDir.RenewJournalToken(true)
 }
 

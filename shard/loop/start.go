@@ -108,13 +108,20 @@ type Progress struct {
 }
 
 // Start recovers the data directory and returns once the node is serving: every partition that can
-// be opened is open, and the first view is published.
+// be opened is open, and the first view is published. A node that must first fetch or migrate its metadata
+// does that in a startup of its own.
 func Start(o Options) (*Node, error) {
 	n, err := start(o)
 	if errors.Is(err, metadata.ErrRecovered) {
-		return start(o)
+		n, err = start(o)
 	}
-	return n, err
+	if err != nil || !n.migrating {
+		return n, err
+	}
+	if err := n.Stop(o.Config.Broker.ShutdownTimeout); err != nil {
+		return nil, fmt.Errorf("cannot restart after migrating the data: %w", err)
+	}
+	return start(o)
 }
 
 func start(o Options) (*Node, error) {
@@ -299,9 +306,13 @@ func (n *Node) recoveredMetadata() *cluster.Metadata {
 }
 
 // afterRecovery runs between journal replay and opening the partitions. It returns the metadata,
-// decides each partition's shard, and quarantines partitions that the metadata does not know.
+// decides each partition's shard, and quarantines partitions that the metadata does not know. A startup
+// that migrates needs none of that.
 func (n *Node) afterRecovery() (*cluster.Metadata, error) {
 	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
+	if n.migrating = home.Metadata().Migrating(); n.migrating {
+		return nil, nil
+	}
 	metadata := n.recoveredMetadata()
 	stores := make([]*segment.Store, len(n.loops))
 	for i, l := range n.loops {
@@ -316,6 +327,7 @@ func (n *Node) afterRecovery() (*cluster.Metadata, error) {
 		n.nodes.Recovering = true
 		return metadata, nil
 	}
+	n.level = max(n.level, core.LevelFloor) // meta/level lags after a migration, and in a new directory
 	if home.Metadata().Status().Recovered {
 		for _, l := range n.loops {
 			l.machine.Store.MarkAllSuspect()

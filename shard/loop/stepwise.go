@@ -164,6 +164,10 @@ func (s *Stepwise) Ready() bool {
 	return !slices.ContainsFunc(s.loops, func(l *Loop) bool { return !l.machine.Ready() })
 }
 
+// Migrating reports whether this startup only raises the feature level. Once such a node is Ready, the caller must
+// stop it and start another.
+func (s *Stepwise) Migrating() bool { return s.migrating }
+
 // Turn runs one turn of a shard. It returns how many nanoseconds the shard sleeps, unless it is
 // kicked or a disk operation finishes first. 0 asks for another turn immediately. An error is fatal
 // for the process.

@@ -98,7 +98,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 				return view.Level()
 			}
 			// A restarted node follows its leaders before it has a view.
-			return max(n.level, core.LevelFirst)
+			return n.level
 		},
 	}, n.storeOptions())
 	if err != nil {
@@ -261,6 +261,9 @@ func (n *Node) openPartitions(l *Loop, metadata *cluster.Metadata, abandoned fun
 	if n.recovering() {
 		return l.machine.ServeWithoutPartitions()
 	}
+	if n.migrating {
+		return l.machine.ServeMigration()
+	}
 	mine := l.machine.Placements(metadata)
 	for done := 0; done < len(mine); {
 		if abandoned() {
@@ -294,6 +297,8 @@ func (n *Node) serve(l *Loop, steps *steps) error {
 	if err != nil {
 		return err
 	}
-	n.progress(Progress{Shard: l.id, Stage: "ready"})
+	if !n.migrating {
+		n.progress(Progress{Shard: l.id, Stage: "ready"})
+	}
 	return l.run()
 }

@@ -72,5 +72,6 @@
 // # Startup
 //
 // Open replays the log. The shards then open the partitions that State lists, and Boot registers
-// the node. The node accepts clients once Ready returns true.
+// the node. The node accepts clients once Ready returns true. Data below core.LevelFloor first needs a
+// startup of its own (migration.go).
 package metadata

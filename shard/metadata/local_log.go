@@ -39,13 +39,14 @@ func (l localLog) propose(c *change) *proto.Error {
 // allowedOnFullDisk reports whether a command is accepted while the disk is full. Deleting a topic or
 // lowering its retention frees space, and revoking a permission or pausing a group must always
 // work. Offloading frees space too, and it needs the bucket's mode. The first consumer group creates
-// the coordinators' topic, and its consumers may be needed to drain the backlog.
+// the coordinators' topic, and its consumers may be needed to drain the backlog. A broker can do
+// none of that before it has migrated.
 func allowedOnFullDisk(command cluster.Command) bool {
 	switch command := command.(type) {
 	case *cluster.TopicCreate:
 		return core.IsCoordinatorTopic(command.Name)
 	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter, *cluster.QueueAlter,
-		*cluster.RemoteSet, *cluster.RetentionDefaults:
+		*cluster.RemoteSet, *cluster.RetentionDefaults, *cluster.FeatureRaise:
 		return true
 	}
 	return false
@@ -88,7 +89,7 @@ func (l localLog) finish(c *change) {
 
 // run records the retention defaults if the configuration has others than the metadata.
 func (l localLog) run() {
-	if s := l.service; s.state.RetentionUnrecorded() && s.shard.Now >= s.recordRetentionAt && !s.shard.Stopping {
+	if s := l.service; !s.Migrating() && s.state.RetentionUnrecorded() && s.shard.Now >= s.recordRetentionAt && !s.shard.Stopping {
 		s.recordRetention()
 	}
 }
@@ -107,6 +108,9 @@ func (l localLog) pending() iter.Seq[*change] {
 // which never needs a downgrade.
 func (l localLog) boot() error {
 	s := l.service
+	if s.Migrating() {
+		return l.proposeRaise()
+	}
 	level := s.state.FeatureLevel()
 	var rejected *proto.Error
 	isNew := len(s.state.Nodes()) == 0

@@ -53,6 +53,7 @@ func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) 
 		if err := s.state.Readable(); err != nil {
 			return nil, err
 		}
+		s.beginMigration()
 	}
 	s.decider = localLog{s, new(localGuard)}
 	if clustered {
@@ -89,7 +90,7 @@ var errCorrupt = errors.New("the metadata log is damaged")
 func (rn *raftNode) checkCorruption(log *segment.Log) error {
 	advice := "restore the data directory from a backup"
 	if rn.shard.Options.Cluster != nil {
-		advice = "replace the node (pulsectl cluster replace); a node can fetch the metadata from its peers only if cluster.seeds lists another node and the cluster is at feature level 5"
+		advice = "replace the node (pulsectl cluster replace); a node can fetch the metadata from its peers only if cluster.seeds lists another node and the data is from release 0.3 or later"
 	}
 	for _, d := range log.CorruptRanges() {
 		if rn.recoveredAt == 0 || d.Next > rn.recoveredAt {

@@ -65,6 +65,7 @@ type raftNode struct {
 	pendingReads []*pendingRead              // requests that wait for the newest state
 	// readTerm is the term in which pendingReads were submitted for a ReadIndex check.
 	readTerm core.Term
+	raisedIn core.Term    // the term in which this node has proposed a cluster.FeatureRaise
 	results  []raftResult // outcomes that the group has reported since the last turn
 
 	tokens

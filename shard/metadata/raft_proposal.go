@@ -305,6 +305,10 @@ func (rn *raftNode) Restore(state []byte) {
 	if !s.opened {
 		return
 	}
+	if err := s.checkJoinedLevel(); err != nil {
+		s.host.Fail(err)
+		return
+	}
 	after := s.state.View()
 	enqueue := func(c cluster.Change) {
 		c.Epoch = after.Epoch()

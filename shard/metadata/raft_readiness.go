@@ -42,7 +42,7 @@ func (rn *raftNode) expectVoters() {
 
 // mayServe reports whether startup is complete, as far as the cluster is concerned.
 func (rn *raftNode) mayServe() bool {
-	if !rn.registered() || rn.awaitsAdoption() {
+	if !rn.registered() || rn.awaitsAdoption() || rn.service.Migrating() {
 		return false
 	}
 	if rn.votersDeadline != 0 && rn.hasVoters() {

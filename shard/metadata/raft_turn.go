@@ -83,6 +83,8 @@ func (rn *raftNode) waitReason() string {
 	case rn.group.Status().Leader == 0 && rn.distrusted():
 		return fmt.Sprintf("this node's data directory is a copy, so it waits up to 5 minutes for all of the metadata voters %v; it is connected to %v. If addresses have changed, list the new ones in cluster.seeds",
 			rn.group.Members().Voters, rn.liveNodes())
+	case rn.group.Status().Leader == 0 && rn.service.Migrating():
+		return rn.migrationWaitReason()
 	case rn.group.Status().Leader == 0:
 		return fmt.Sprintf("a majority of the metadata voters %v must be up; this node is connected to %v. If addresses have changed, list the new ones in cluster.seeds",
 			rn.group.Members().Voters, rn.liveNodes())
@@ -228,8 +230,12 @@ func (rn *raftNode) run() {
 			rn.handleResult(rn.results[i])
 		}
 		rn.results = rn.results[:0]
-		rn.runController()
-		rn.askForAdoption()
+		if s.Migrating() {
+			rn.proposeRaise()
+		} else {
+			rn.runController()
+			rn.askForAdoption()
+		}
 		rn.group.Flush()
 		rn.recordApplied()
 	}

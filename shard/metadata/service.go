@@ -55,6 +55,7 @@ type Service struct {
 	// in order to reject the data directory of a cluster node.
 	replayed  *raftNode
 	replayErr error
+	migration migration
 	opened    bool // Open has finished, so replays no longer change the state
 	ready     bool // the node is registered and a view is published
 	started   bool // it has been ready, although it may have applied its own removal since
@@ -87,8 +88,9 @@ func (s *Service) State() *cluster.Metadata { return s.state }
 // Status returns the status of this startup.
 func (s *Service) Status() Status { return s.decider.status() }
 
-// Ready reports whether the node is registered and has published a view.
-func (s *Service) Ready() bool { return s.ready }
+// Ready reports whether the node is registered and has published a view. If the startup is Migrating,
+// Ready reports whether that is done.
+func (s *Service) Ready() bool { return s.ready || s.migration.done }
 
 // Boot registers this node and its data directory, then publishes the first view. Ready reports
 // when that is done. Call it once, after all partitions are open and the store has started.
@@ -106,6 +108,10 @@ func (s *Service) Message(m *mail.Message) {
 // Run does one turn's work. It sends decided changes to the shards, one change at a time.
 func (s *Service) Run() {
 	s.decider.run()
+	if s.Migrating() {
+		s.runMigration()
+		return
+	}
 	s.remote.run() // before any orders, so that new partitions know the bucket's mode
 	s.applyChanges()
 	s.remote.run()

@@ -52,6 +52,20 @@ var cluster = []mutant{
 		Tests: []string{"TestClusterCommandsWaitForTheirLevel"},
 	},
 	{
+		Name:  "raise-keeps-archives",
+		Rule:  "A migration from level 10 deletes no archived dead jobs.",
+		Find:  "		change.Raised.KeptArchives = m.keepArchives()\n",
+		Put:   "		change.Raised.KeptArchives = m.Clone().keepArchives()\n",
+		Tests: []string{"TestRaiseKeepsTheArchivedJobsOfLevel10"},
+	},
+	{
+		Name:  "raise-pins-journal",
+		Rule:  "The startup that migrates keeps the journal data of the partitions that it doesn't open.",
+		Find:  "s.started, s.partial, s.journal.pinned = true, true, true",
+		Put:   "s.started, s.partial = true, true",
+		Tests: []string{"TestPartialStartKeepsTheJournalDataOfOtherLogs"},
+	},
+	{
 		Name:  "base-until-active",
 		Rule:  "The voters of the last active epoch are asked until another one is active.",
 		Find:  "			m.setTransition(i.Partition, a.Base, target)\n",

@@ -237,7 +237,12 @@ func (n *Node) turn(id core.ShardID) {
 		n.ending()
 		return
 	}
-	if n.State == nodeStarting && n.Step.Ready() {
+	switch {
+	case n.State != nodeStarting || !n.Step.Ready():
+	case n.Step.Migrating(): // loop.Start restarts such a node
+		n.State = nodeStopping
+		n.leave(n.Life, w.Clock.Elapsed)
+	default:
 		n.ready()
 	}
 	at := w.Clock.Elapsed + w.Between(500, 10e3)
