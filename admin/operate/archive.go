@@ -21,8 +21,8 @@ type groupPartition struct {
 	number       uint32
 }
 
-// CountOnlyLevel is a priority level that no group has, so its export has only the counts.
-const CountOnlyLevel = math.MaxUint8
+// countOnlyLevel is a priority level that no group has, so its export has only the counts.
+const countOnlyLevel = math.MaxUint8
 
 // exportTime limits one request for a page of jobs.
 const exportTime = 20 * time.Second
@@ -132,7 +132,7 @@ func findInArchives(ctx context.Context, c *pulsemq.Client, job JobRef) (*pulsem
 }
 
 func (p groupPartition) countArchived(ctx context.Context) (int64, error) {
-	page, err := p.export(ctx, proto.ExportJobsRequest{Level: CountOnlyLevel})
+	page, err := p.export(ctx, proto.ExportJobsRequest{Level: countOnlyLevel})
 	if errors.Is(err, pulsemq.ErrUnknownCommand) {
 		return 0, nil
 	}

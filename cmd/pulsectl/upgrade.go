@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -107,26 +106,18 @@ func newUpgradeStatus(s *session) *cobra.Command {
 
 func newUpgradeFinalize(s *session) *cobra.Command {
 	var doing change
-	var force bool
 	cmd := &cobra.Command{
 		Use:   "finalize",
 		Short: "Enable the new release's features (cannot be undone)",
 		Long: `Finalizes the newest feature level. Every node must be up and must support that level.
 Afterward, older releases can no longer open the data. Without --execute, the command only
-checks whether this is possible.
-
-Level 11 deletes the archived dead jobs of topics with retention.unfinished=delete. If there
-are any, the command names their topics, and finalizes only with --force.`,
+checks whether this is possible.`,
 		Example: "  pulsectl upgrade finalize\n  pulsectl upgrade finalize --execute",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				u, err := s.upgradeStatus(ctx, a)
 				if err = cmp.Or(err, u.obstacle()); err != nil {
-					return err
-				}
-				losses, err := countFinalizeLosses(ctx, a, core.Level(u.Finalized), core.Level(u.Newest))
-				if err := s.guardFinalize(losses, err, force, doing.dryRun); err != nil {
 					return err
 				}
 				call, text := a.AlterCluster, "finalized: %v\n"
@@ -140,11 +131,7 @@ are any, the command names their topics, and finalizes only with --force.`,
 					return err
 				}
 				if s.output == outputJSON {
-					result := map[string]any{"before": u.Finalized, "level": u.Newest, "executed": !doing.dryRun}
-					if len(losses) > 0 {
-						result["deleted_dead_jobs"] = losses
-					}
-					return printJSON(s, result)
+					return printJSON(s, map[string]any{"before": u.Finalized, "level": u.Newest, "executed": !doing.dryRun})
 				}
 				_, err = fmt.Fprintf(s.out, text, core.Level(u.Newest))
 				return err
@@ -152,27 +139,5 @@ are any, the command names their topics, and finalizes only with --force.`,
 		},
 	}
 	doing.flags(cmd)
-	cmd.Flags().BoolVar(&force, "force", false, "finalize even if that deletes dead jobs")
 	return cmd
-}
-
-// guardFinalize returns an error if finalizing may delete jobs. With force or in a dry run, it prints a warning instead.
-func (s *session) guardFinalize(losses finalizeLosses, countErr error, force, dryRun bool) error {
-	var risks []string
-	if len(losses) > 0 {
-		risks = append(risks, "finalizing "+losses.String())
-	}
-	if countErr != nil {
-		risks = append(risks, "could not check whether finalizing deletes dead jobs: "+s.formatError(countErr))
-	}
-	switch text := printable(strings.Join(risks, "; ")); {
-	case text == "":
-	case force:
-		fmt.Fprintf(s.err, "Warning: %s.\n", text)
-	case dryRun:
-		fmt.Fprintf(s.err, "Warning: %s. To finalize anyway, you need --force.\n", text)
-	default:
-		return fmt.Errorf("nothing was changed: %s. To finalize anyway, add --force", text)
-	}
-	return nil
 }

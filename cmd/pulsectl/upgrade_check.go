@@ -24,12 +24,12 @@ func newUpgradeCheck(s *session) *cobra.Command {
 		Short: "Check whether it is safe to restart or upgrade the brokers",
 		Long: `Prints yes if it is safe to restart the brokers one at a time. Otherwise it prints no with
 the reasons and exits with 3, for example when a node is down, replicas are out of sync,
-or a disk is full or corrupt. It also names the topics whose dead jobs would be deleted
-when you finalize the upgrade.
+or a disk is full or corrupt.
 
 --with also checks the new pulsemq binary, by running "PROGRAM version -o json". The new
 release must support the data's feature level, every setting in use, and the commands that
-connected clients have sent.`,
+connected clients have sent. A rolling upgrade also needs the previous release's feature
+level. Below that level, a cluster needs a full restart, and you cannot roll back.`,
 		Example: "  pulsectl upgrade check\n  pulsectl upgrade check --with ./pulsemq-new",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -67,9 +67,7 @@ func checkUpgrade(ctx context.Context, a *pulsemq.Admin, program string) (operat
 		if err != nil {
 			return operate.Verdict{}, err
 		}
-		v := m.CheckRestart(0)
-		noteFinalizeLosses(ctx, a, &v, core.LevelNewest)
-		return v, nil
+		return m.CheckRestart(0), nil
 	}
 	var build report.Build
 	out, err := exec.CommandContext(ctx, program, "version", "-o", "json").Output()
@@ -84,9 +82,8 @@ func checkUpgrade(ctx context.Context, a *pulsemq.Admin, program string) (operat
 func checkBuild(ctx context.Context, a *pulsemq.Admin, to report.Build) (operate.Verdict, error) {
 	m, err := operate.PrepareMaintenance(ctx, a)
 	if errors.Is(err, pulsemq.ErrUnknownCommand) {
-		v := operate.Verdict{OK: true, Objections: []string{}}
-		v.Note("The broker runs release 0.1. Every later release accepts data and settings from 0.1.")
-		v.Note("Release 0.1 cannot report its health. Check /metrics and the broker's log.")
+		var v operate.Verdict // release 0.1 reports neither its health nor its level
+		objectToMigration(&v, int(core.LevelFirst), to)
 		return v, nil
 	}
 	if err != nil {
@@ -105,12 +102,21 @@ func checkBuild(ctx context.Context, a *pulsemq.Admin, to report.Build) (operate
 			}
 		}
 	}
-	if to.LevelMax < level {
+	switch {
+	case level > to.LevelMax:
 		v.Object("The data is at feature level %d, but %s supports only up to level %d.", level, to.Version, to.LevelMax)
-	} else if to.LevelMax > level {
+	case level < to.LevelFloor:
+		objectToMigration(&v, level, to)
+	case level < to.LevelMax:
 		v.Note("%s adds feature level %d. You can roll back until you finalize it.", to.Version,
 			to.LevelMax)
-		noteFinalizeLosses(ctx, a, &v, core.Level(to.LevelMax))
 	}
 	return v, cmp.Or(err, v.CheckClients(ctx, a, to))
+}
+
+// objectToMigration explains an upgrade from a feature level that the new build doesn't serve at.
+func objectToMigration(v *operate.Verdict, level int, to report.Build) {
+	v.Object("The data is at feature level %d, but a rolling upgrade to %s needs level %d.", level, to.Version, to.LevelFloor)
+	v.Note("Upgrade with a full restart: make a backup, stop all nodes, and start them with %s. They migrate the data at startup, and you cannot roll back.",
+		to.Version)
 }

@@ -29,12 +29,12 @@ func newVersion() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "text",
-		"output format: text, or json (adds the supported feature level, settings and commands)")
+		"output format: text, or json (adds the supported feature levels, settings and commands)")
 	return cmd
 }
 
 func thisBuild() report.Build {
-	b := report.Build{Version: core.Version, LevelMax: int(core.LevelNewest),
+	b := report.Build{Version: core.Version, LevelMax: int(core.LevelNewest), LevelFloor: int(core.LevelFloor),
 		Settings: core.KeyNames(), Commands: map[string][2]uint8{}}
 	for _, c := range proto.Commands() {
 		b.Commands[c.Command.String()] = [2]uint8{c.VersionMin, c.VersionMax}
