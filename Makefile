@@ -340,8 +340,8 @@ site: ## Build the documentation site into bin/site and check its links; needs m
 ##@ Upgrades and recovery
 
 .PHONY: upgrade-check
-upgrade-check: ## Upgrade a data directory from each earlier release, and roll it back
-	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -timeout 20m ./tools/upgrade -releases releases.txt
+upgrade-check: ## Migrate the data of each earlier release, and roll back to the previous one
+	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -parallel 5 -timeout 20m ./tools/upgrade -releases releases.txt
 
 .PHONY: recovery
 recovery: ## Recover generated histories by restart, backup, mirror, failback, bucket and upgrade: make recovery RUNS=1000 SEED=0

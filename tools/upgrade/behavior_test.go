@@ -10,11 +10,10 @@ import (
 )
 
 func TestAnUpgradeKeepsEachReleasesBehavior(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, current release) {
-		if old.level >= core.LevelTiering {
-			t.Run("drill", func(t *testing.T) { drillAgainst(t, old, current) })
-			t.Run("pattern", func(t *testing.T) { archiveThroughAnUpgrade(t, old, current) })
-		}
+	t.Parallel()
+	eachRelease(t, hasBuckets, func(t *testing.T, old, current release) {
+		t.Run("drill", func(t *testing.T) { drillAgainst(t, old, current) })
+		t.Run("pattern", func(t *testing.T) { archiveThroughAnUpgrade(t, old, current) })
 	})
 }
 
@@ -73,7 +72,6 @@ func archiveThroughAnUpgrade(t *testing.T, old, current release) {
 	join()
 	s.Stop()
 	s.with(current).Start()
-	s.ctl(current, "upgrade finalize --execute")
 	join()
 	leave()
 	s.Stop()

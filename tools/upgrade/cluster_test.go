@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/admin/report"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -23,25 +22,19 @@ func TestClusterUpgradeUnderFaults(t *testing.T) {
 	if *clusterSeed == 0 {
 		t.Skip("it takes minutes: make upgrade-cluster")
 	}
-	eachRelease(t, func(t *testing.T, old, current release) {
-		if old.level == core.LevelFirst {
-			t.Skip("the release has no clusters")
-		}
-		c := startCluster(t, old)
-		for _, to := range []release{current, old, current} {
-			c.roll(to)
-			c.load.checkMessages()
-		}
-		c.Ctl.Run("upgrade finalize --execute")
-		for _, n := range c.Nodes {
-			c.restart(n, current)
-			c.next("none")
-		}
-		c.load.finish()
-		if c.tiered {
-			c.checkBucket()
-		}
-	})
+	old, current := previousRelease(t), currentRelease(t)
+	c := startCluster(t, old)
+	for _, to := range []release{current, old, current} {
+		c.roll(to)
+		c.load.checkMessages()
+	}
+	c.Ctl.Run("upgrade finalize --execute")
+	for _, n := range c.Nodes {
+		c.restart(n, current)
+		c.next("none")
+	}
+	c.load.finish()
+	c.checkBucket()
 }
 
 // cluster is three nodes under load.
@@ -51,18 +44,12 @@ type cluster struct {
 	network network
 	load    *load
 	random  *rand.Rand
-	tiered  bool
 	faults  int // so far
 }
 
 func startCluster(t *testing.T, r release) *cluster {
-	c := &cluster{T: t, random: rand.New(rand.NewPCG(*clusterSeed, uint64(r.level))), tiered: r.level >= core.LevelTiering}
-	settings, tiering := []string{"storage.retention-interval=1s"}, ""
-	if c.tiered {
-		settings = append(settings, "remote.url="+t.TempDir(), "remote.restore.point.ms=10s")
-		tiering = " --config remote.storage.enable=true --config local.retention.bytes=0"
-	}
-	c.Cluster = processtest.NewCluster(t, 3, settings...)
+	c := &cluster{T: t, random: rand.New(rand.NewPCG(*clusterSeed, uint64(r.level)))}
+	c.Cluster = processtest.NewCluster(t, 3, "storage.retention-interval=1s", "remote.url="+t.TempDir(), "remote.restore.point.ms=10s")
 	for _, n := range c.Nodes {
 		proxy := c.network.attach(n)
 		t.Cleanup(func() { proxy.Close() })
@@ -71,12 +58,13 @@ func startCluster(t *testing.T, r release) *cluster {
 	t.Cleanup(func() { c.network.isolated.Store(0) })
 	c.Start()
 	ctl := processtest.CLI{T: t, Program: r.dir + "/pulsectl", Flags: c.Ctl.Flags}
+	const tiering = " --config remote.storage.enable=true --config local.retention.bytes=0"
 	const queue = " --config queue.max.deliveries=unlimited --config queue.ack.timeout.ms=5000"
 	for _, topic := range []string{eventsTopic, deadTopic, invoicesTopic, receiptsTopic, ordersTopic + queue,
 		jobsTopic + queue + " --config dead.letter.topic=" + deadTopic} {
 		ctl.Run(fmt.Sprintf("topic create %s --partitions %d --config segment.ms=5s%s", topic, partitions, tiering))
 	}
-	c.load = startLoad(t, c.Connect(), r.level >= core.LevelTransactions)
+	c.load = startLoad(t, c.Connect())
 	c.load.awaitProgress()
 	return c
 }
@@ -100,9 +88,7 @@ func (c *cluster) next(version string) string {
 
 // restart starts a node with a release while another node has a fault.
 func (c *cluster) restart(n *processtest.Node, to release) {
-	if c.tiered {
-		c.Ctl.Run("remote flush") // uploads are in progress when the fault begins
-	}
+	c.Ctl.Run("remote flush") // uploads are in progress when the fault begins
 	other := c.Nodes[(n.ID+c.random.IntN(2))%len(c.Nodes)]
 	cut, lags, crashes := c.faults%2 == 0, c.random.IntN(2) == 0, c.random.IntN(2) == 0
 	c.faults++

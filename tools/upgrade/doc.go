@@ -1,4 +1,5 @@
-// Package upgrade tests that this build opens the data directories and buckets of each earlier release,
-// and that a rollback works. It builds those releases from the repository's history: make upgrade-check.
-// make upgrade-cluster does the same with a cluster, under load and faults.
+// Package upgrade tests that this build migrates the data directories, clusters, backups and buckets of each
+// earlier release, and that a rolling upgrade from the previous release can be rolled back. It builds those
+// releases from the repository's history: make upgrade-check. make upgrade-cluster upgrades a cluster under
+// load and faults.
 package upgrade

@@ -65,12 +65,9 @@ type load struct {
 	acked   map[position]int // the attempt whose ack was confirmed
 }
 
-func startLoad(t *testing.T, client *pulsemq.Client, transactions bool) *load {
-	l := &load{T: t, client: client, queues: []string{jobsTopic}, sent: map[stream]int64{},
+func startLoad(t *testing.T, client *pulsemq.Client) *load {
+	l := &load{T: t, client: client, queues: []string{jobsTopic, ordersTopic}, sent: map[stream]int64{},
 		done: map[stream]int64{}, handled: map[position]bool{}, acked: map[position]int{}}
-	if transactions {
-		l.queues = append(l.queues, ordersTopic)
-	}
 	t.Cleanup(func() { l.senders.Wait(); l.workers.Wait() })
 	var sending context.Context
 	sending, l.stopSending = context.WithCancel(t.Context())

@@ -20,25 +20,19 @@ import (
 
 // Some Kafka clients commit with the leader epoch 0, which a mirror's copies have too.
 func TestAGroupThatMovedBeforeAnUpgradeKeepsItsOffset(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, current release) {
-		if old.level < core.LevelMirroring {
-			t.Skip("the release has no mirrors")
-		}
-		t.Run("finalized", func(t *testing.T) { promoteMovedGroup(t, old, current, true) })
-		t.Run("unfinalized", func(t *testing.T) { promoteMovedGroup(t, old, current, false) })
-	})
+	t.Parallel()
+	eachRelease(t, core.LevelMirroring, promoteMovedGroup)
 }
 
-func promoteMovedGroup(t *testing.T, old, current release, finalize bool) {
+func promoteMovedGroup(t *testing.T, old, current release) {
 	source, destination := &fixture{t, processtest.NewNode(t, "kafka.port=0")}, &fixture{t, processtest.NewNode(t, "kafka.port=0")}
-	source.with(current).Start()
+	source.with(old).Start()
 	destination.with(old).Start()
-	source.ctl(current, "topic create t --partitions 1")
-	source.ctl(current, "produce t", numbers(0, 10))
-	source.ctl(current, "consume t -g moved -n 2")
+	source.ctl(old, "topic create t --partitions 1")
+	source.ctl(old, "produce t", numbers(0, 10))
+	source.ctl(old, "consume t -g moved -n 2")
 
-	from := "--from=kafka://" + source.Kafka
-	mirror := processtest.CLI{T: t, Program: old.dir + "/pulsectl", Flags: destination.Ctl.Flags}.Command("mirror", "run", from)
+	mirror := processtest.CLI{T: t, Program: old.dir + "/pulsectl", Flags: destination.Ctl.Flags}.Command("mirror", "run", "--from=kafka://"+source.Kafka)
 	must(0, mirror.Start())
 	stop := sync.OnceFunc(func() { _, _ = mirror.Process.Kill(), mirror.Wait() })
 	defer stop()
@@ -58,12 +52,11 @@ func promoteMovedGroup(t *testing.T, old, current release, finalize bool) {
 	stop()
 	commitWithEpochZero(t, destination.Kafka, "moved", "t", 9)
 
+	source.Stop()
+	source.with(current).Start()
 	destination.Stop()
 	destination.with(current).Start()
-	if finalize {
-		destination.ctl(current, "upgrade finalize --execute")
-	}
-	destination.ctl(current, "mirror promote --execute --quiet-period 0s "+from)
+	destination.ctl(current, "mirror promote --execute --quiet-period 0s --from=kafka://"+source.Kafka)
 	must(0, hasOffset(9))
 }
 

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,15 +42,33 @@ func sources(t *testing.T) (all []source) {
 	return all
 }
 
-// eachRelease runs a subtest for each earlier release.
-func eachRelease(t *testing.T, test func(t *testing.T, old, current release)) {
+// eachRelease runs a subtest for each earlier release that has at least a feature level.
+func eachRelease(t *testing.T, from core.Level, test func(t *testing.T, old, current release)) {
 	for _, s := range sources(t) {
+		if s.level < from {
+			continue
+		}
 		t.Run(s.version, func(t *testing.T) {
 			t.Parallel()
-			test(t, s.build(t), release{processtest.Programs(t), core.LevelNewest})
+			test(t, s.build(t), currentRelease(t))
 		})
 	}
 }
+
+// withLevel returns the earlier release that introduced a feature level.
+func withLevel(t *testing.T, level core.Level) release {
+	all := sources(t)
+	i := slices.IndexFunc(all, func(s source) bool { return s.level == level })
+	if i < 0 {
+		t.Fatalf("no release has level %d", level)
+	}
+	return all[i].build(t)
+}
+
+// previousRelease returns the only release that can run next to this build, and that it can be rolled back to.
+func previousRelease(t *testing.T) release { return withLevel(t, core.LevelFloor) }
+
+func currentRelease(t *testing.T) release { return release{processtest.Programs(t), core.LevelNewest} }
 
 // build compiles the release's programs. They never change, so later runs reuse them.
 func (s source) build(t *testing.T) release {

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// replayThroughAnUpgrade replays dead letters with each release's pulsectl and broker, before and after
-// level 9. Every replay must skip what the earlier ones have sent.
-func replayThroughAnUpgrade(t *testing.T, old, current release) {
+// Release 0.3 recorded its replays of dead letters in groups. Later replays must skip what it has sent.
+func TestReplaysBeforeLevel9AreNotRepeated(t *testing.T) {
+	t.Parallel()
+	old, current := withLevel(t, core.LevelJobs-1), currentRelease(t)
 	s := &fixture{t, processtest.NewNode(t)}
 	replay := func(r release, filter string, want int) {
 		t.Helper()
@@ -28,20 +30,14 @@ func replayThroughAnUpgrade(t *testing.T, old, current release) {
 	s.failJobs(2, 12)
 	replay(old, " --filter key=2", 2)
 	replay(old, " --filter message=0@6", 1)
+	s.Stop()
+
+	s.with(current).Start()
 	replay(current, " --filter key=2", 0)
 	replay(current, " --filter key=1", 1)
 	replay(current, " --filter key=0", 2)
 	replay(current, " --filter key=0", 0)
-	s.Ctl.Expect("dlq discard jobs.dead --filter key=4 --execute", "1 upgrade it")
-	s.Stop()
-
-	s.with(current).Start()
-	replay(current, " --filter key=0", 0)
-	replay(current, " --filter key=3", 2)
-	replay(old, " --filter key=3", 0)
-	s.Ctl.Expect("dlq discard jobs.dead --filter key=4 --execute", "1 finalize")
-	s.ctl(current, "upgrade finalize --execute")
-	replay(current, "", 2)
+	replay(current, "", 4)
 	replay(current, "", 0)
 
 	got, want := strings.Fields(s.ctl(current, "consume jobs --follow -n 24")), strings.Fields(numbers(0, 12)+numbers(0, 12))

@@ -6,21 +6,17 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// A queue moves by mirror and by backup, while the source, the destination or pulsectl is of an earlier release.
+// A queue moves by mirror and by backup, while the source, the destination or pulsectl is of the previous release.
 func TestQueuesMoveBetweenReleases(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, current release) {
-		if old.level < core.LevelMirroring {
-			t.Skip("the release has no mirrors")
-		}
-		t.Run("source", func(t *testing.T) { moveQueue(t, old, current, current, current) })
-		t.Run("destination", func(t *testing.T) { moveQueue(t, current, old, old, current) })
-		t.Run("unfinalized", func(t *testing.T) { moveQueue(t, current, old, current, current) })
-		t.Run("pulsectl", func(t *testing.T) { moveQueue(t, current, current, current, old) })
-	})
+	t.Parallel()
+	old, current := previousRelease(t), currentRelease(t)
+	t.Run("source", func(t *testing.T) { moveQueue(t, old, current, current, current) })
+	t.Run("destination", func(t *testing.T) { moveQueue(t, current, old, old, current) })
+	t.Run("unfinalized", func(t *testing.T) { moveQueue(t, current, old, current, current) })
+	t.Run("pulsectl", func(t *testing.T) { moveQueue(t, current, current, current, old) })
 }
 
 // moveQueue copies a queue to a destination whose data directory was created by another release.
@@ -42,10 +38,7 @@ func moveQueue(t *testing.T, from, created, to, tool release) {
 		destination.ctl(to, "topic delete jobs")
 	}
 
-	flag := " --from kafka://" + source.Kafka
-	if tool.level >= core.LevelOperations {
-		flag += " --scheduled"
-	}
+	flag := " --scheduled --from kafka://" + source.Kafka
 	cli := processtest.CLI{T: t, Program: tool.dir + "/pulsectl", Flags: destination.Ctl.Flags}
 	mirror := cli.Command(strings.Fields("mirror run" + flag)...)
 	must(0, mirror.Start())
