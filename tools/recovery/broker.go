@@ -34,7 +34,6 @@ type broker struct {
 	*process.Cluster
 	name    string
 	release string // the commit of the earlier release that it runs, if any
-	level10 bool   // it runs release 0.5, or is still at its feature level
 	gate    *gate  // nil unless it is backed up
 
 	shuffles      atomic.Bool // it keeps moving partitions between shards

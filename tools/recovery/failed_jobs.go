@@ -33,7 +33,7 @@ func (a *application) requeue(r *rand.Rand) (found bool) {
 	if g.failed == deadLettered {
 		return a.replay(g, r)
 	}
-	if a.broker.level10 && (a.nearLimit() || a.compacts) { // release 0.5 may delete other messages
+	if a.broker.release == release05 && (a.nearLimit() || a.compacts) { // release 0.5 may delete other messages
 		return false
 	}
 	for partition := range a.partitions {

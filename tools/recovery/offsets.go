@@ -50,7 +50,7 @@ func offsetName(partition uint32) string { return fmt.Sprint("offset in partitio
 func (a *application) setUpEvents() {
 	topic := a.eventsTopic()
 	a.facts.get("topic " + topic).set(present)
-	if a.has("pinned") && a.has("cluster") && !a.broker.level10 {
+	if a.has("pinned") && a.has("cluster") && a.broker.release != release05 {
 		for partition, nodes := range spread {
 			a.pin(partition).set(fmt.Sprint(nodes))
 		}

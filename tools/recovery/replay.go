@@ -65,8 +65,8 @@ func (a *application) moveReplay(position int64, reset ...string) {
 
 // reset seeks to the log start, as pulsectl group seek --to start does.
 func (a *application) reset(*rand.Rand) bool {
-	if a.broker.level10 { // it stores a mark only if the upgrade has just been finalized
-		a.moveReplay(a.replayLog.start, marked, unmarked)
+	if a.broker.release == release05 { // it stores no mark
+		a.moveReplay(a.replayLog.start, unmarked)
 	} else {
 		a.moveReplay(a.replayLog.start, marked)
 	}

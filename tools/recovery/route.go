@@ -27,10 +27,11 @@ var pairRoutes = []route{
 	{"repeated-backup", false, func(b *batch) *broker { return b.backUp(true) }},
 	{"mirror", true, (*batch).promoteMirror},
 	{"bucket", true, (*batch).restoreBucket},
-	{"upgrade", true, func(b *batch) *broker { return b.upgrade(release08) }},
-	{"upgrade-0.7", true, func(b *batch) *broker { return b.upgrade(release07) }},
-	{"upgrade-0.6", true, func(b *batch) *broker { return b.upgrade(release06) }},
-	{"upgrade-0.5", true, func(b *batch) *broker { return b.upgrade(release05) }},
+	{"upgrade", true, (*batch).upgrade},
+	{"upgrade-0.8", true, func(b *batch) *broker { return b.migrate(release08) }},
+	{"upgrade-0.7", true, func(b *batch) *broker { return b.migrate(release07) }},
+	{"upgrade-0.6", true, func(b *batch) *broker { return b.migrate(release06) }},
+	{"upgrade-0.5", true, func(b *batch) *broker { return b.migrate(release05) }},
 }
 
 func routeNamed(name string) *route {
@@ -60,33 +61,42 @@ func (b *batch) restart() *broker {
 // before07 reports whether the broker runs a release before 0.7.
 func (n *broker) before07() bool { return n.release == release05 || n.release == release06 }
 
-// upgrade starts on an earlier release, and finalizes the upgrade during the last phase. Nothing may be lost.
-func (b *batch) upgrade(release string) *broker {
+// startEarlier plays the first phase on an earlier release. The broker's next start uses this build.
+func (b *batch) startEarlier(release string) *broker {
 	n := b.newBroker("source")
 	n.install(b.earlier[release])
-	n.release, n.level10 = release, release == release05
-	movesEarly := release == release08 // before 0.8, moves between shards wait until the upgrade is finalized
-	n.shuffles.Store(b.shuffle && movesEarly)
+	n.release = release
+	n.shuffles.Store(false)
 	b.play(b.start(n), 0)
 	n.install(b.programs)
-	if n.level10 { // it can't commit to offline partitions
+	n.shuffles.Store(b.shuffle)
+	return n
+}
+
+// upgrade starts on the previous release, and finalizes the upgrade during the last phase. Nothing may be lost.
+func (b *batch) upgrade() *broker {
+	n := b.startEarlier(release09)
+	b.outage(n, func() { b.restartCleanly(n) })
+	n.release = ""
+	b.play(n, 1)
+	b.interrupt(n, func() { succeed("finalize", b.pulsectl(n.address(), "upgrade finalize --execute")) })
+	return n
+}
+
+// migrate starts on a release below the floor, and upgrades with a full restart. One node of a cluster misses the
+// raise. Nothing may be lost.
+func (b *batch) migrate(release string) *broker {
+	n := b.startEarlier(release)
+	if release == release05 { // it can't commit to offline partitions
 		for _, node := range n.Nodes {
 			check(node.Terminate())
-			b.awaitHealthy(b.start(n, node))
 		}
+		b.awaitHealthy(b.start(n))
 	} else {
 		b.outage(n, func() { b.restartCleanly(n) })
 	}
 	n.release = ""
-	b.play(n, 1)
-	b.interrupt(n, func() {
-		if moves := n.moves(""); moves > 0 && !movesEarly {
-			fail("early move", "%d partitions have moved between shards before the upgrade was finalized", moves)
-		}
-		succeed("finalize", b.pulsectl(n.address(), "upgrade finalize --execute"))
-		n.shuffles.Store(b.shuffle)
-	})
-	n.level10 = false
+	b.play(n, 1, 2)
 	return n
 }
 
