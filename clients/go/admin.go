@@ -93,19 +93,21 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange)
 	return response.Partitions, nil
 }
 
+// electionWait is how long DescribeTopic waits for a leader before reporting that there is none.
+const electionWait = time.Second
+
 // DescribeTopic returns a topic's settings and the state of each partition, as reported by its
 // leader. If a leader does not respond, the partition's Err is set. In a cluster, DescribeTopic
 // waits only a second for an election, and reports the leader as 0 if none is elected. If you need
 // the partitions' offsets, use [Admin.AwaitLeaders].
-func (a *Admin) DescribeTopic(ctx context.Context, name string) (TopicDescription, error) {
+func (a *Admin) DescribeTopic(ctx context.Context, name string) (d TopicDescription, err error) {
 	election, cancel := context.WithTimeout(ctx, electionWait)
 	defer cancel()
-	for r := (failover{client: a.client}); ; {
-		d, err := a.describeTopic(ctx, name)
-		if !r.again(election, pendingElection(d.Partitions, nil), name) {
-			return d, err
-		}
-	}
+	_ = a.client.do(election, a.client.usualCall(eachLeader(name)), func(*conn.Conn, *cluster.Topic) error {
+		d, err = a.describeTopic(ctx, name)
+		return pendingElection(&d, nil)
+	})
+	return d, err
 }
 
 // AwaitLeaders is like [Admin.DescribeTopic], but fails unless the leaders of the given partitions
@@ -113,25 +115,14 @@ func (a *Admin) DescribeTopic(ctx context.Context, name string) (TopicDescriptio
 // an election, but not for a partition whose only replica is down.
 // Partition numbers that the topic doesn't have are ignored.
 func (a *Admin) AwaitLeaders(ctx context.Context, name string,
-	partitions ...uint32) (TopicDescription, error) {
-	var unavailable error
-	for r := (failover{client: a.client}); ; {
-		d, err := a.describeTopic(ctx, name)
-		if err == nil {
-			err = firstFailure(&d, partitions)
+	partitions ...uint32) (d TopicDescription, err error) {
+	waited := a.client.do(ctx, a.client.usualCall(eachLeader(name)), func(*conn.Conn, *cluster.Topic) error {
+		if d, err = a.describeTopic(ctx, name); err != nil && ctx.Err() != nil {
+			return err
 		}
-		if err != nil && ctx.Err() == nil {
-			unavailable = err
-		}
-		if r.again(ctx, pendingElection(d.Partitions, partitions), name) {
-			continue
-		}
-		if err != nil && ctx.Err() != nil && unavailable != nil {
-			// The last attempt may have been interrupted, so report the last complete one.
-			err = fmt.Errorf("%w: %w", unavailable, ctx.Err())
-		}
-		return d, err
-	}
+		return pendingElection(&d, partitions)
+	})
+	return d, cmp.Or(waited, err, firstFailure(&d, partitions))
 }
 
 // firstFailure returns the error of the first selected partition that has one.
@@ -146,11 +137,11 @@ func firstFailure(d *TopicDescription, selected []uint32) error {
 
 // pendingElection returns the error of a selected partition that may soon have a leader, or nil. That
 // includes an only replica that responds but is not serving yet, as it does just after a restart.
-func pendingElection(partitions []PartitionDescription, selected []uint32) error {
-	for _, p := range partitions {
+func pendingElection(d *TopicDescription, selected []uint32) error {
+	for _, p := range d.Partitions {
 		pending := electable(&p) || errors.Is(p.Err, ErrNotLeader)
 		if pending && (len(selected) == 0 || slices.Contains(selected, p.Number)) {
-			return p.Err
+			return firstFailure(d, []uint32{p.Number})
 		}
 	}
 	return nil
@@ -364,7 +355,6 @@ func (a *Admin) Brokers(ctx context.Context) ([]Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.client.cluster.Learn(response)
 	var brokers []Broker
 	for _, b := range response.Brokers {
 		brokers = append(brokers, Broker{NodeID: b.NodeID, Host: b.Host, Port: b.Port})
@@ -380,50 +370,14 @@ const BeforeHighWatermark int64 = -1
 // offset.
 func (a *Admin) DeleteRecords(ctx context.Context, topic string, partition uint32,
 	before int64) (logStart int64, err error) {
-	err = a.withLeader(ctx, topic, partition, func(live *conn.Conn, t *cluster.Topic) error {
-		response, err := conn.Call[proto.DeleteRecordsResponse](ctx, live,
-			&proto.DeleteRecordsRequest{
-				TopicID: t.ID, Partition: partition,
-				LeaderEpoch:  t.Partitions[partition].LeaderEpoch,
-				BeforeOffset: before, TimeoutMs: timeoutMs(ctx)})
-		if err == nil {
-			logStart = response.LogStartOffset
-		}
-		return err
+	response, err := askPartition[proto.DeleteRecordsResponse](ctx, a, topic, partition, func(t *cluster.Topic) proto.Message {
+		return &proto.DeleteRecordsRequest{TopicID: t.ID, Partition: partition,
+			LeaderEpoch: t.Partitions[partition].LeaderEpoch, BeforeOffset: before, TimeoutMs: timeoutMs(ctx)}
 	})
-	return logStart, err
-}
-
-// withLeader calls f with a connection to a partition's leader, and retries if the leader changes.
-func (a *Admin) withLeader(ctx context.Context, topic string, partition uint32,
-	f func(*conn.Conn, *cluster.Topic) error) error {
-	c := a.client.cluster
-	for r := (failover{client: a.client}); ; {
-		t, err := c.Refresh(ctx, topic)
-		if err != nil {
-			return err
-		}
-		if int(partition) >= len(t.Partitions) {
-			return partitionError(topic, partition, len(t.Partitions))
-		}
-		live, err := a.client.leaderOf(ctx, t, partition)
-		if err == nil {
-			err = a.client.respondedAbout(partKey{topic, partition}, t.Partitions[partition].Leader, f(live, t))
-		}
-		if !r.again(ctx, err) {
-			return err
-		}
+	if err != nil {
+		return 0, err
 	}
-}
-
-// staleMetadata reports whether an error says that the metadata used is out of date.
-func staleMetadata(err error) bool {
-	switch code, _ := proto.CodeOf(err); code {
-	case ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrUnknownTopic,
-		ErrInvalidPartition:
-		return true
-	}
-	return false
+	return response.LogStartOffset, nil
 }
 
 func partitionError(topic string, partition uint32, partitions int) error {

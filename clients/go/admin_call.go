@@ -3,7 +3,6 @@ package pulsemq
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
@@ -15,51 +14,98 @@ type responseMessage[R any] interface {
 	proto.Message
 }
 
-// ask calls any broker. It retries as long as that is safe, so that the caller doesn't notice a
-// broker that has died or restarted since the last call.
-func ask[R any, P responseMessage[R]](ctx context.Context, a *Admin, request proto.Message) (*R,
-	error) {
-	var rejection error
-	explain := func(err error) error {
-		if rejection != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-			return fmt.Errorf("%w: %w", rejection, err)
-		}
+// exchange runs a call that sends one message, and returns the response.
+func exchange[R any, P responseMessage[R]](ctx context.Context, c *Client, k call, m proto.Message) (response *R, err error) {
+	err = c.do(ctx, k, func(live *conn.Conn, _ *cluster.Topic) (err error) {
+		response, err = conn.Call[R, P](ctx, live, m)
 		return err
-	}
-	for r := (failover{client: a.client}); ; {
-		live, err := a.connection(ctx)
-		if err != nil {
-			return nil, explain(err)
-		}
-		response, resend, err := askOnce[R, P](ctx, live, request)
-		if err == nil && isConfirmed(request) {
-			a.client.confirmed.Store(live)
-		} else if err != nil && leaderless(err) {
-			a.client.confirmed.CompareAndSwap(live, nil)
-		}
-		if m, ok := any(response).(*proto.MetadataResponse); ok && err == nil {
-			a.learnBrokers(m)
-		}
-		rejected := errors.Is(err, ErrShuttingDown) && !errors.Is(err, ErrDisconnected)
-		if rejected {
-			rejection = err
-		}
-		if rejected && !a.client.cluster.Several() {
-			a.discoverBrokers(ctx)
-		}
-		if !resend && !rejected || !r.again(ctx, a.client.respondedBy(live.Hello.NodeID, err)) {
-			return response, explain(err)
-		}
-	}
+	})
+	return response, err
 }
 
-// connection returns a connection to any broker. It prefers the one that served the last confirmed listing, because
-// another broker may be cut off, and would then describe the listed objects from old metadata.
-func (a *Admin) connection(ctx context.Context) (*conn.Conn, error) {
-	if live := a.client.confirmed.Load(); live != nil && live.Err() == nil {
-		return live, nil
+// ask calls any broker. It retries as long as that is safe, so that the caller doesn't notice a
+// broker that has died or restarted since the last call.
+func ask[R any, P responseMessage[R]](ctx context.Context, a *Admin, m proto.Message) (response *R, err error) {
+	c := a.client
+	k := call{to: anyBroker(), within: c.config.requestTimeout, idempotent: readOnly(m)}
+	err = c.do(ctx, k, func(live *conn.Conn, _ *cluster.Topic) (err error) {
+		if response, err = conn.Call[R, P](ctx, live, m); err != nil {
+			return err
+		}
+		if isConfirmed(m) {
+			c.confirmed.Store(live)
+		}
+		if m, ok := any(response).(*proto.MetadataResponse); ok { // the client doesn't use the listed topics
+			c.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch, ClusterID: m.ClusterID, Brokers: m.Brokers})
+		}
+		return nil
+	})
+	return response, err
+}
+
+// askNode calls one broker. If the connection ends, it retries once, provided that this is safe.
+func askNode[R any, P responseMessage[R]](ctx context.Context, a *Admin, node uint32, m proto.Message) (*R, error) {
+	return exchange[R, P](ctx, a.client, call{to: brokerWithID(node), within: forever, idempotent: readOnly(m)}, m)
+}
+
+// askPartition sends an idempotent request to a partition's leader, and retries if the leader changes.
+func askPartition[R any, P responseMessage[R]](ctx context.Context, a *Admin, topic string, partition uint32,
+	build func(*cluster.Topic) proto.Message) (response *R, err error) {
+	err = a.withLeader(ctx, topic, partition, func(live *conn.Conn, t *cluster.Topic) (err error) {
+		response, err = conn.Call[R, P](ctx, live, build(t))
+		return err
+	})
+	return response, err
+}
+
+// withLeader makes an idempotent call to a partition's leader, and retries if the leader changes.
+func (a *Admin) withLeader(ctx context.Context, topic string, partition uint32, send attempt) error {
+	return a.client.do(ctx, a.client.usualCall(leaderOf(partKey{topic, partition})), send)
+}
+
+// askAbout makes one attempt of a request with an item for each of some partitions that share a leader. The
+// response has as many items, and the caller must check their errors.
+func askAbout[R any, P responseMessage[R]](ctx context.Context, c *Client, leader target, keys []partKey,
+	m proto.Message) (response *R, err error) {
+	err = c.do(ctx, call{to: leader, idempotent: true}, func(live *conn.Conn, _ *cluster.Topic) (err error) {
+		if response, err = conn.Call[R, P](ctx, live, m); err != nil {
+			return err
+		}
+		errs := itemErrors(P(response))
+		if len(errs) != len(keys) {
+			return ErrInternal.Errorf("the broker returned %d results for %d partitions", len(errs), len(keys))
+		}
+		failed := map[partKey]error{}
+		for i, err := range errs {
+			if err != nil {
+				failed[keys[i]] = err
+			}
+		}
+		return joinPartitions(failed)
+	})
+	if _, inItems := errors.AsType[*partitionErrors](err); inItems {
+		err = nil
 	}
-	return a.client.cluster.Any(ctx)
+	return response, err
+}
+
+// itemErrors returns the error of each item in a response.
+func itemErrors(response proto.Message) (errs []error) {
+	switch m := response.(type) {
+	case *proto.ListOffsetsResponse:
+		for i := range m.Items {
+			errs = append(errs, m.Items[i].Error.Err())
+		}
+	case *proto.FetchOffsetsResponse:
+		for i := range m.Items {
+			errs = append(errs, m.Items[i].Error.Err())
+		}
+	case *proto.CommitOffsetResponse:
+		for i := range m.Items {
+			errs = append(errs, m.Items[i].Error.Err())
+		}
+	}
+	return errs
 }
 
 // isConfirmed reports whether a broker serves a request only after the controller has confirmed its metadata.
@@ -73,60 +119,6 @@ func isConfirmed(request proto.Message) bool {
 		return m.Group == ""
 	}
 	return false
-}
-
-func (a *Admin) learnBrokers(m *proto.MetadataResponse) {
-	a.client.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch,
-		ClusterID: m.ClusterID, Brokers: m.Brokers})
-}
-
-// discoverBrokers asks for the other brokers, after a seed has rejected the client's first request. The wait is
-// short, because the seed may be a single broker that is stopping.
-func (a *Admin) discoverBrokers(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, electionWait)
-	defer cancel()
-	for range 2 { // the seed may be closing the connection that had the rejection
-		live, err := a.client.cluster.Any(ctx)
-		if err != nil {
-			return
-		}
-		m, err := conn.Call[proto.MetadataResponse](ctx, live, &proto.MetadataRequest{Selection: proto.TopicSelectionNames})
-		if err == nil {
-			a.learnBrokers(m)
-			return
-		}
-	}
-}
-
-// askNode calls one broker. If the connection ends, it retries once, provided that this is safe.
-func askNode[R any, P responseMessage[R]](ctx context.Context, a *Admin, node uint32,
-	request proto.Message) (*R, error) {
-	for repeated := false; ; repeated = true {
-		live, err := a.client.cluster.Leader(ctx, cluster.RoleProduce, node)
-		if err != nil {
-			return nil, err
-		}
-		if response, resend, err := askOnce[R, P](ctx, live, request); repeated || !resend {
-			return response, err
-		}
-	}
-}
-
-// askOnce sends a request. The resend result is true if the connection ended and nothing was changed.
-//
-// A change can't be repeated once it has been sent. A PING therefore goes first, so that the change
-// isn't sent over a connection whose broker is already gone.
-func askOnce[R any, P responseMessage[R]](ctx context.Context, live *conn.Conn,
-	request proto.Message) (response *R, resend bool, err error) {
-	change := !readOnly(request)
-	if change {
-		_, err := conn.Call[proto.PingResponse](ctx, live, &proto.PingRequest{})
-		if lost := errors.Is(err, ErrDisconnected); lost || err != nil && ctx.Err() != nil {
-			return nil, lost, err
-		}
-	}
-	response, err = conn.Call[R, P](ctx, live, request)
-	return response, !change && errors.Is(err, ErrDisconnected), err
 }
 
 // readOnly reports whether a request changes nothing, so that it can be repeated.
@@ -148,15 +140,4 @@ func readOnly(request proto.Message) bool {
 		return true
 	}
 	return false
-}
-
-// callNode is like askNode, but makes a single attempt. It doesn't use the consumers' connection, where the
-// request would wait behind slow fetch responses.
-func callNode[R any, P responseMessage[R]](ctx context.Context, c *cluster.Cluster, node uint32,
-	request proto.Message) (*R, error) {
-	live, err := c.Leader(ctx, cluster.RoleProduce, node)
-	if err != nil {
-		return nil, err
-	}
-	return conn.Call[R, P](ctx, live, request)
 }

@@ -62,7 +62,7 @@ func (a *Admin) Missing() error {
 	err := ErrPartial
 	if len(a.absent.partitions) > 0 {
 		// The cause is not wrapped, so that callers don't take the result for a failed call.
-		err = fmt.Errorf("%w: it lacks %v", err, missingError(a.absent.partitions))
+		err = fmt.Errorf("%w: it lacks %v", err, joinPartitions(a.absent.partitions))
 	}
 	if skipped := a.absent.coordinators; len(skipped) > 0 {
 		err = fmt.Errorf("%w: partitions %v of %s are unavailable, so the transactions that they coordinate are missing",

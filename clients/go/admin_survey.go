@@ -44,34 +44,21 @@ func (s *survey[T]) run(ctx context.Context, only string) ([]T, error) {
 	a := s.admin
 	s.names, s.results = map[TopicID]string{}, map[proto.TopicPartition]*T{}
 	s.unused, s.hints = map[TopicID]bool{}, map[proto.TopicPartition]proto.LeaderHint{}
-	var last error
-	for r, skipAt := (failover{client: a.client}), time.Now().Add(partialWait(ctx)); ; {
+	incomplete, skipAt := false, time.Now().Add(partialWait(ctx))
+	err := a.client.do(ctx, a.client.usualCall(eachLeader("")), func(*conn.Conn, *cluster.Topic) error {
 		err := s.round(ctx, only)
-		if err == nil && len(s.missing) > 0 {
-			s.dropUnusedTopics(ctx)
+		if incomplete = err == nil && len(s.missing) > 0; !incomplete {
+			return err
 		}
-		incomplete := err == nil && len(s.missing) > 0
-		if incomplete {
-			err = missingError(s.missing)
+		if s.dropUnusedTopics(ctx); a.absent != nil && ctx.Err() == nil && !time.Now().Before(skipAt) {
+			return nil
 		}
-		if err == nil {
-			break
-		}
-		if ctx.Err() == nil || last == nil {
-			last = err // an interrupted round doesn't know which partition is at fault
-		}
-		skip := incomplete && a.absent != nil && ctx.Err() == nil
-		if (!skip || time.Now().Before(skipAt)) && r.again(ctx, err) {
-			continue
-		}
-		if skip && ctx.Err() == nil {
-			a.absent.skip(s.missing)
-			break
-		}
-		if ctx.Err() != nil && !errors.Is(last, ctx.Err()) {
-			last = fmt.Errorf("%w: %w", last, ctx.Err())
-		}
-		return nil, last
+		return joinPartitions(s.missing)
+	})
+	if incomplete && a.absent != nil && ctx.Err() == nil {
+		a.absent.skip(s.missing)
+	} else if err != nil {
+		return nil, err
 	}
 	var all []T
 	for _, p := range slices.SortedFunc(maps.Keys(s.results), func(p, q proto.TopicPartition) int {
@@ -135,7 +122,7 @@ func (s *survey[T]) round(ctx context.Context, only string) error {
 			if !leaderless(err) && !errors.Is(err, context.DeadlineExceeded) {
 				return err // the request is rejected, whichever partition it is about
 			}
-			err = fmt.Errorf("node %d is not responding: %w", node, s.admin.client.respondedBy(node, err))
+			err = fmt.Errorf("node %d is not responding: %w", node, err)
 		}
 		for _, p := range partitions {
 			if _, done := s.results[p]; !done {
@@ -162,12 +149,8 @@ func (s *survey[T]) dropUnusedTopics(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, partialWait(ctx))
 	defer cancel()
 	for ids := range slices.Chunk(unchecked, surveyItemsMax) {
-		live, err := s.admin.client.coordinator(ctx, s.group, cluster.RoleProduce)
-		var response *proto.DescribeGroupResponse
-		if err == nil {
-			response, err = conn.Call[proto.DescribeGroupResponse](ctx, live,
-				&proto.DescribeGroupRequest{Group: s.group, CheckTopics: ids})
-		}
+		response, err := exchange[proto.DescribeGroupResponse](ctx, s.admin.client, call{to: groupCoordinator(s.group), idempotent: true},
+			&proto.DescribeGroupRequest{Group: s.group, CheckTopics: ids})
 		if err != nil {
 			break
 		}
@@ -234,7 +217,7 @@ func (s *survey[T]) collect(ctx context.Context, node uint32, expected []proto.T
 			case ErrUnknownGroup, ErrGroupKindMismatch, ErrUnknownTopic:
 				s.results[p] = nil
 			default:
-				s.missing[partKey{s.names[p.TopicID], p.Partition}] = s.admin.client.respondedBy(node, e)
+				s.missing[partKey{s.names[p.TopicID], p.Partition}] = e
 				if e.Leader != nil {
 					s.hints[p] = *e.Leader
 				}
@@ -253,16 +236,4 @@ func coveredBy(c *proto.Coverage) map[proto.TopicPartition]bool {
 		}
 	}
 	return covered
-}
-
-// missingError names the first of the partitions that a result lacks, and wraps its error.
-func missingError(missing map[partKey]error) error {
-	first := slices.MinFunc(slices.Collect(maps.Keys(missing)), func(a, b partKey) int {
-		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.number, b.number))
-	})
-	more := ""
-	if len(missing) > 1 {
-		more = fmt.Sprintf(" (and %d more)", len(missing)-1)
-	}
-	return fmt.Errorf("topic %q partition %d%s: %w", first.topic, first.number, more, missing[first])
 }

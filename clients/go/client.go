@@ -20,7 +20,7 @@ type Client struct {
 	cluster *cluster.Cluster
 	waits   waitLog
 
-	confirmed atomic.Pointer[conn.Conn] // see Admin.connection
+	confirmed atomic.Pointer[conn.Conn] // served the last confirmed listing; see resolve
 
 	txNames         txNames
 	txWarnedIgnored atomic.Bool // a transaction has logged a dropped attribute header

@@ -106,7 +106,8 @@ package pulsemq
 //	a job is late or runs twice                  queue_lease.go, queue_settle.go, queue_member.go (extend)
 //	a transaction aborts or hangs                transaction.go, transaction_name.go
 //	a connection drops or fails                  internal/conn, internal/cluster/link.go
-//	a request goes to the wrong leader           internal/cluster/metadata.go
+//	a request goes to the wrong leader           failure.go, internal/cluster/metadata.go, internal/cluster/leader_watch.go
+//	a request is retried, or is not              call.go, call_target.go
 //
 // The tests build the broker and start it on free ports, unless PULSEMQ_BIN names a binary. To run the network fault test
 // for longer, use PULSEMQ_NETWORK_ROUNDS=500 go test -timeout 1h -run BadNetwork. The benchmarks use a no-op broker.

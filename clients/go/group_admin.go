@@ -106,17 +106,9 @@ func (o GroupOffset) Lag() int64 {
 // askCoordinator calls a group's coordinator, and retries if the coordinator changes.
 func askCoordinator[R any, P responseMessage[R]](ctx context.Context, c *Client, group string,
 	request proto.Message) (*R, error) {
-	return retried(ctx, c, func() (*R, error) {
-		live, err := c.coordinator(ctx, group, c.coordinatorRole(request))
-		if err != nil {
-			return nil, err
-		}
-		response, err := conn.Call[R, P](ctx, live, request)
-		if t := c.cluster.Cached(groupsTopic); err != nil && t != nil && len(t.Partitions) > 0 {
-			c.followHint(partKey{groupsTopic, proto.PartitionForKey([]byte(group), uint32(len(t.Partitions)))}, err)
-		}
-		return response, c.respondedBy(live.Hello.NodeID, err)
-	}, groupsTopic)
+	to := groupCoordinator(group)
+	to.role = c.coordinatorRole(request)
+	return exchange[R, P](ctx, c, c.usualCall(to), request)
 }
 
 // coordinatorRole selects the connection for a request to a group's coordinator.
@@ -130,40 +122,20 @@ func (c *Client) coordinatorRole(request proto.Message) cluster.Role {
 	return cluster.RoleProduce
 }
 
-// coordinator connects to a group's coordinator, or to any broker if no groups exist yet.
-func (c *Client) coordinator(ctx context.Context, group string, role cluster.Role) (*conn.Conn, error) {
-	t, err := c.cluster.Topic(ctx, groupsTopic)
-	switch {
-	case errors.Is(err, ErrUnknownTopic):
-		return c.cluster.Any(ctx)
-	case err != nil:
-		return nil, err
-	}
-	leader := t.Partitions[proto.PartitionForKey([]byte(group), uint32(len(t.Partitions)))].Leader
-	if leader == 0 {
-		return nil, ErrPartitionUnavailable.Errorf("group %q currently has no coordinator",
-			group)
-	}
-	return c.cluster.Leader(ctx, role, leader)
-}
-
 // ListGroups iterates over the cluster's groups, fetching them page by page. If a request fails,
 // the last element carries the error.
 func (a *Admin) ListGroups(ctx context.Context) iter.Seq2[GroupListing, error] {
 	return func(yield func(GroupListing, error) bool) {
 		seen := map[string]bool{} // the list is read again after a failover
-		for r := (failover{client: a.client}); ; {
-			err := a.listGroups(ctx, func(g GroupListing) bool {
+		err := a.client.do(ctx, a.client.usualCall(eachLeader(groupsTopic)), func(*conn.Conn, *cluster.Topic) error {
+			return a.listGroups(ctx, func(g GroupListing) bool {
 				known := seen[g.Group]
 				seen[g.Group] = true
 				return known || yield(g, nil)
 			})
-			if !r.again(ctx, err) {
-				if err != nil {
-					yield(GroupListing{}, err)
-				}
-				return
-			}
+		})
+		if err != nil {
+			yield(GroupListing{}, err)
 		}
 	}
 }
@@ -187,7 +159,7 @@ func (a *Admin) listGroups(ctx context.Context, each func(GroupListing) bool) er
 		for cursor := []byte(nil); !asked[p.Leader]; asked[p.Leader] = len(cursor) == 0 {
 			page, err := askNode[proto.ListGroupsResponse](ctx, a, p.Leader, &proto.ListGroupsRequest{Cursor: cursor})
 			if err != nil {
-				return missingError(map[partKey]error{{groupsTopic, uint32(number)}: a.client.respondedBy(p.Leader, err)})
+				return joinPartitions(map[partKey]error{{groupsTopic, uint32(number)}: err})
 			}
 			for _, g := range page.Groups {
 				if !each(GroupListing{Group: g.Group, Kind: g.Kind, State: g.State, Epoch: g.Epoch,
@@ -201,10 +173,7 @@ func (a *Admin) listGroups(ctx context.Context, each func(GroupListing) bool) er
 			cursor = page.Cursor
 		}
 	}
-	if len(missing) > 0 {
-		return missingError(missing)
-	}
-	return nil
+	return joinPartitions(missing)
 }
 
 // finishedBy returns the partitions of groupsTopic whose last group is on a node's page.
@@ -453,25 +422,20 @@ func byLeader[T any](ctx context.Context, c *Client, list []T, key func(T) partK
 // commitOffsets commits offsets. In a cluster, it waits for missing leaders to be elected.
 func (c *Client) commitOffsets(ctx context.Context, group string, commits []commit,
 	seek bool) (results []committed) {
-	for r := (failover{client: c}); ; {
-		var waiting []committed
-		var topics []string
-		round := c.commitOnce(ctx, group, commits, seek)
-		commits = nil
+	var waiting []committed
+	_ = c.do(ctx, c.usualCall(eachLeader("")), func(*conn.Conn, *cluster.Topic) error {
+		round, failed := c.commitOnce(ctx, group, commits, seek), map[partKey]error{}
+		waiting, commits = nil, nil
 		for _, one := range round {
 			if !leaderless(one.err) || one.noWait || !c.cluster.Several() {
 				results = append(results, one)
 				continue
 			}
-			waiting, commits = append(waiting, one), append(commits, one.commit)
-			if !slices.Contains(topics, one.key.topic) {
-				topics = append(topics, one.key.topic)
-			}
+			waiting, commits, failed[one.key] = append(waiting, one), append(commits, one.commit), one.err
 		}
-		if len(waiting) == 0 || !r.again(ctx, waiting[0].err, topics...) {
-			return append(results, waiting...)
-		}
-	}
+		return joinPartitions(failed)
+	})
+	return append(results, waiting...)
 }
 
 // commitOnce sends the commits to all leaders concurrently.
@@ -490,26 +454,20 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 	for leader, list := range leaders {
 		all.Go(func() {
 			request := &proto.CommitOffsetRequest{Group: group, Seek: seek, Deferrable: list[0].deferrable, Purge: list[0].purge}
+			var keys []partKey
 			for _, k := range list {
+				keys = append(keys, k.key)
 				t := cmp.Or(c.cluster.Cached(k.key.topic), &cluster.Topic{})
 				request.Items = append(request.Items,
 					proto.CommitOffsetItem{TopicID: t.ID, Partition: k.key.number,
 						OwnerEpoch: k.owner, Offset: k.offset, LastEpoch: k.epoch, Metadata: k.metadata})
 			}
-			live, err := c.connectForCommits(ctx, leader, list)
-			var response *proto.CommitOffsetResponse
-			if err == nil {
-				response, err = conn.Call[proto.CommitOffsetResponse](ctx, live, request)
-			}
+			response, err := askAbout[proto.CommitOffsetResponse](ctx, c, commitTarget(leader, list), keys, request)
 			for i, k := range list {
-				switch {
-				case err != nil:
+				if err != nil {
 					fail(k, err)
-				case i >= len(response.Items):
-					fail(k, ErrInternal.Errorf("the broker returned %d results for %d commits",
-						len(response.Items), len(list)))
-				default:
-					done(k, response.Items[i].Committed, c.respondedAbout(k.key, leader, response.Items[i].Error.Err()))
+				} else {
+					done(k, response.Items[i].Committed, response.Items[i].Error.Err())
 				}
 			}
 		})
@@ -521,12 +479,12 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 // offlineDialWait is enough to reach a nearby node that has returned. A slower attempt continues in the background.
 const offlineDialWait = 10 * time.Millisecond
 
-// connectForCommits doesn't wait for a node that hangs if all of its partitions are known to be offline.
-func (c *Client) connectForCommits(ctx context.Context, leader uint32, commits []commit) (*conn.Conn, error) {
+// commitTarget returns the target for a leader's commits. It doesn't wait for a node that hangs if all of its
+// partitions are known to be offline.
+func commitTarget(leader uint32, commits []commit) target {
+	to := brokerWithID(leader)
 	if !slices.ContainsFunc(commits, func(k commit) bool { return !k.noWait }) {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, offlineDialWait)
-		defer cancel()
+		to.connectWait = offlineDialWait
 	}
-	return c.cluster.Leader(ctx, cluster.RoleProduce, leader)
+	return to
 }

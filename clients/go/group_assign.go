@@ -214,12 +214,12 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 	for key := range fresh {
 		retries[key] = new(startRetry)
 	}
-	redirected := false
+	var moved <-chan struct{}
 	for failures := 0; len(fresh) > 0 && ctx.Err() == nil && !newer(); failures++ {
-		if failures > 0 && !redirected && !sleep(ctx, groupRetry.After(failures)) {
+		if failures > 0 && !sleepUnless(ctx, groupRetry.After(failures), moved) {
 			return
 		}
-		redirected = false
+		moved = g.client.cluster.Moved()
 		var mu sync.Mutex
 		var list, got []taking
 		for key, owner := range fresh {
@@ -248,8 +248,7 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 				for i, t := range theirs {
 					rejection := err
 					if err == nil {
-						rejection = g.client.respondedBy(leader, response.Items[i].Error.Err())
-						redirected = g.client.movedFrom(leader, t.key, rejection) || redirected
+						rejection = response.Items[i].Error.Err()
 					}
 					switch owned, again := g.taken(t, rejection); {
 					case owned:
@@ -300,7 +299,9 @@ func (g *GroupConsumer) taken(t taking, rejection error) (owned, again bool) {
 func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 	list []taking) (*proto.FetchOffsetsResponse, error) {
 	request := &proto.FetchOffsetsRequest{Group: g.group}
+	var keys []partKey
 	for _, t := range list {
+		keys = append(keys, t.key)
 		topic, err := g.client.cluster.Topic(ctx, t.key.topic)
 		if err != nil {
 			return nil, err
@@ -308,13 +309,9 @@ func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 		request.Items = append(request.Items,
 			proto.FetchOffsetsItem{TopicID: topic.ID, Partition: t.key.number, OwnerEpoch: t.owner})
 	}
-	response, err := callNode[proto.FetchOffsetsResponse](ctx, g.client.cluster, leader, request)
+	response, err := askAbout[proto.FetchOffsetsResponse](ctx, g.client, brokerWithID(leader), keys, request)
 	if errors.Is(err, ErrOffsetOutOfRange) { // this means success only as a partition's result
 		return nil, ErrInternal.Errorf("the broker rejected the whole request: %v", err)
-	}
-	if err == nil && len(response.Items) != len(list) {
-		err = ErrInternal.Errorf("the broker returned %d results for %d partitions", len(response.Items),
-			len(list))
 	}
 	return response, err
 }

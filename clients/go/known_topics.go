@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -73,18 +74,22 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 	if member.pattern == "" || !latest {
 		return known, absent
 	}
-	for failures := 1; ; failures++ {
+	err := c.do(ctx, waitForBroker(), func(*conn.Conn, *cluster.Topic) error {
 		all, err := c.staleAdmin().ListTopics(ctx)
 		for _, t := range all {
 			known[t.Name] = knownTopic{t.ID, len(t.Partitions)}
 		}
-		if err == nil {
-			return known, absent
-		}
-		if !memberMayGoOn(err) || !sleep(ctx, groupRetry.After(failures)) {
-			return nil, absent
-		}
+		return err
+	})
+	if err != nil {
+		return nil, absent
 	}
+	return known, absent
+}
+
+// waitForBroker returns a call that repeats an Admin's method until it succeeds or fails permanently.
+func waitForBroker() call {
+	return call{to: eachLeader(""), within: forever, idempotent: true, patience: groupRetry}
 }
 
 // checkExists returns ErrUnknownTopic if a topic does not exist. Unlike a metadata lookup, it never

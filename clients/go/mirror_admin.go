@@ -22,27 +22,12 @@ const mirrorInFlightMax = 512
 // must not modify them.
 func (a *Admin) MirrorBatches(ctx context.Context, topic string, id TopicID, partition uint32,
 	batches []proto.Batch) (stored int, err error) {
-	t, err := a.client.cluster.Topic(ctx, topic)
-	if err == nil && (t.ID != id || int(partition) >= len(t.Partitions) ||
-		t.Partitions[partition].Leader == 0) {
-		err = ErrNotLeader
-	}
-	send := func(live *conn.Conn, _ *cluster.Topic) error {
+	err = a.withLeader(ctx, topic, partition, func(live *conn.Conn, _ *cluster.Topic) error {
 		n, err := sendMirrored(ctx, live, proto.MirrorRequest{TopicID: id, Partition: partition,
 			TimeoutMs: timeoutMs(ctx)}, batches[stored:])
 		stored += n
 		return err
-	}
-	if err == nil { // the cached leader saves a round trip
-		var live *conn.Conn
-		if live, err = a.client.cluster.Leader(ctx, cluster.RoleProduce,
-			t.Partitions[partition].Leader); err == nil {
-			err = send(live, t)
-		}
-	}
-	if leaderless(err) && !errors.Is(err, ErrOverloaded) {
-		err = a.withLeader(ctx, topic, partition, send)
-	}
+	})
 	return stored, err
 }
 
@@ -100,30 +85,35 @@ func (a *Admin) ReadBatch(ctx context.Context, topic string, partition uint32,
 // ReadGroupOffsets is like [Admin.GroupOffsets] for the given partitions, by topic. It doesn't list
 // the cluster's topics. Committed and OwnerEpoch are -1 in a partition that the group has never used.
 func (a *Admin) ReadGroupOffsets(ctx context.Context, group string,
-	partitions map[string][]uint32) ([]GroupOffset, error) {
-	var topics []string
+	partitions map[string][]uint32) (all []GroupOffset, _ error) {
 	var keys []partKey
 	for topic, numbers := range partitions {
-		topics = append(topics, topic)
 		for _, number := range numbers {
 			keys = append(keys, partKey{topic, number})
 		}
 	}
-	return retried(ctx, a.client, func() (all []GroupOffset, err error) {
+	err := a.client.do(ctx, a.client.usualCall(eachLeader("")), func(*conn.Conn, *cluster.Topic) error {
+		all = nil
+		failed := map[partKey]error{}
 		leaders := byLeader(ctx, a.client, keys, func(k partKey) partKey { return k },
-			func(_ partKey, failure error) { err = failure })
-		if err != nil {
-			return nil, err
-		}
+			func(k partKey, err error) { failed[k] = err })
 		for leader, list := range leaders {
 			offsets, err := a.readOffsetsFrom(ctx, leader, group, list)
-			if err != nil {
-				return nil, err
+			for i, k := range list {
+				if err != nil {
+					failed[k] = err
+				} else if offsets[i].Err != nil {
+					failed[k] = offsets[i].Err
+				}
 			}
 			all = append(all, offsets...)
 		}
-		return all, nil
-	}, topics...)
+		return joinPartitions(failed)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
 }
 
 // readOffsetsFrom reads a group's offsets in partitions that one broker leads.
@@ -137,18 +127,13 @@ func (a *Admin) readOffsetsFrom(ctx context.Context, leader uint32, group string
 		}
 		request.Items = append(request.Items, proto.FetchOffsetsItem{TopicID: t.ID, Partition: k.number, OwnerEpoch: -1})
 	}
-	response, err := askNode[proto.FetchOffsetsResponse](ctx, a, leader, request)
+	response, err := askAbout[proto.FetchOffsetsResponse](ctx, a.client, brokerWithID(leader), keys, request)
 	if err != nil {
 		return nil, err
 	}
-	if len(response.Items) != len(keys) {
-		return nil, ErrInternal.Errorf("the broker returned %d results for %d partitions", len(response.Items), len(keys))
-	}
 	offsets := make([]GroupOffset, len(keys))
 	for i, k := range keys {
-		if offsets[i] = groupOffset(&response.Items[i]); offsets[i].Err != nil {
-			return nil, fmt.Errorf("topic %q partition %d: %w", k.topic, k.number, a.client.respondedAbout(k, leader, offsets[i].Err))
-		}
+		offsets[i] = groupOffset(&response.Items[i])
 		offsets[i].Topic = k.topic
 	}
 	return offsets, nil

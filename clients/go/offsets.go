@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -33,20 +34,25 @@ func (a *Admin) ListOffsets(ctx context.Context, topic string, spec OffsetSpec,
 		}
 		results[i].Partition, ask[i] = p, i
 	}
-	for r := (failover{client: a.client}); ; {
+	_ = a.client.do(ctx, a.client.usualCall(eachLeader(topic)), func(*conn.Conn, *cluster.Topic) error {
+		if t, err = c.Topic(ctx, topic); err != nil {
+			return nil
+		}
 		listOffsetsOnce(ctx, a.client, t, spec, results, ask)
 		ask = slices.DeleteFunc(ask, func(i int) bool {
 			number, err := int(results[i].Partition), results[i].Err
-			return !staleMetadata(err) && (!leaderless(err) ||
-				len(t.Partitions[number].Replicas) < 2)
+			return !staleMetadata(err) && (!leaderless(err) || len(t.Partitions[number].Replicas) < 2)
 		})
-		if len(ask) == 0 || !r.again(ctx, results[ask[0]].Err) {
-			return results, nil
+		failed := map[partKey]error{}
+		for _, i := range ask {
+			failed[partKey{topic, results[i].Partition}] = results[i].Err
 		}
-		if t, err = c.Refresh(ctx, topic); err != nil {
-			return nil, err
-		}
+		return joinPartitions(failed)
+	})
+	if err != nil {
+		return nil, err
 	}
+	return results, nil
 }
 
 // listOffsetsOnce fills in the results at the indexes in ask, querying all leaders concurrently.
@@ -65,24 +71,23 @@ func listOffsetsOnce(ctx context.Context, c *Client, t *cluster.Topic,
 	for leader, positions := range byLeader {
 		leaders.Go(func() {
 			request := &proto.ListOffsetsRequest{}
+			var keys []partKey
 			for _, i := range positions {
 				number := results[i].Partition
+				keys = append(keys, partKey{t.Name, number})
 				request.Items = append(request.Items,
 					proto.ListOffsetsItem{TopicID: t.ID, Partition: number,
 						LeaderEpoch: t.Partitions[number].LeaderEpoch, Kind: spec.kind,
 						TimestampMs: spec.ms})
 			}
-			response, err := callNode[proto.ListOffsetsResponse](ctx, c.cluster, leader, request)
-			if err == nil && len(response.Items) != len(positions) {
-				err = ErrInternal.Errorf("the broker returned %d results for %d offsets", len(response.Items), len(positions))
-			}
+			response, err := askAbout[proto.ListOffsetsResponse](ctx, c, brokerWithID(leader), keys, request)
 			for n, i := range positions {
 				if err != nil {
 					results[i].Err = err
 					continue
 				}
 				found := &response.Items[n]
-				results[i].Err = c.respondedAbout(partKey{t.Name, results[i].Partition}, leader, found.Error.Err())
+				results[i].Err = found.Error.Err()
 				if results[i].Err == nil {
 					results[i].Offset, results[i].LeaderEpoch = found.Offset, found.LeaderEpoch
 					if spec.actual {

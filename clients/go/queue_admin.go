@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -151,35 +153,18 @@ func (a *Admin) settleUnleased(ctx context.Context, group, topic string, partiti
 			r.NextOffset)
 	}
 	settled := 0 // an attempt can fail after it has settled some jobs
-	return retried(ctx, a.client, func() (int, error) {
-		response, err := askPartition[proto.SettleResponse](ctx, a, topic, partition,
-			func(id TopicID) proto.Message {
-				return &proto.SettleRequest{Group: group, TopicID: id, Partition: partition,
-					Ranges: []proto.SettledRange{r}}
-			})
+	err := a.withLeader(ctx, topic, partition, func(live *conn.Conn, t *cluster.Topic) error {
+		response, err := conn.Call[proto.SettleResponse](ctx, live,
+			&proto.SettleRequest{Group: group, TopicID: t.ID, Partition: partition, Ranges: []proto.SettledRange{r}})
 		if err != nil {
-			return settled, err
+			return err
 		}
 		if len(response.Ranges) != 1 {
-			return settled, fmt.Errorf("pulsemq: %w",
+			return fmt.Errorf("pulsemq: %w",
 				ErrInternal.Errorf("the broker returned %d results for 1 range", len(response.Ranges)))
 		}
 		settled += int(response.Ranges[0].Settled)
-		return settled, response.Ranges[0].Error.Err()
-	}, topic)
-}
-
-// askPartition sends a request to the leader of a partition.
-func askPartition[R any, P responseMessage[R]](ctx context.Context, a *Admin, topic string,
-	partition uint32, request func(TopicID) proto.Message) (*R, error) {
-	t, err := a.client.cluster.Topic(ctx, topic)
-	if err != nil {
-		return nil, err
-	}
-	if int(partition) >= len(t.Partitions) {
-		return nil, partitionError(topic, partition, len(t.Partitions))
-	}
-	leader := t.Partitions[partition].Leader
-	response, err := callNode[R, P](ctx, a.client.cluster, leader, request(t.ID))
-	return response, a.client.respondedAbout(partKey{topic, partition}, leader, err)
+		return response.Ranges[0].Error.Err()
+	})
+	return settled, err
 }

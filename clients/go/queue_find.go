@@ -3,10 +3,11 @@ package pulsemq
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -85,23 +86,15 @@ func (a *Admin) FindJob(ctx context.Context, q JobQuery) (JobStatus, error) {
 
 // findJobStep sends one FIND_JOB. It waits for a busy broker, which may be downloading the records.
 func (a *Admin) findJobStep(ctx context.Context, topic string,
-	request *proto.FindJobRequest) (*proto.FindJobResponse, error) {
-	for began, failures := time.Now(), 1; ; failures++ {
-		response, err := retried(ctx, a.client, func() (*proto.FindJobResponse, error) {
-			return askPartition[proto.FindJobResponse](ctx, a, topic, request.Partition,
-				func(id TopicID) proto.Message {
-					withID := *request
-					withID.TopicID = id
-					return &withID
-				})
-		}, topic)
-		if !errors.Is(err, ErrOverloaded) || time.Since(began) > a.client.config.requestTimeout {
-			return response, err
-		}
-		if !sleep(ctx, retryWait(leaderRetry, failures, err)) {
-			return nil, err
-		}
-	}
+	request *proto.FindJobRequest) (response *proto.FindJobResponse, err error) {
+	k := a.client.patientCall(leaderOf(partKey{topic, request.Partition}))
+	err = a.client.do(ctx, k, func(live *conn.Conn, t *cluster.Topic) (err error) {
+		withID := *request
+		withID.TopicID = t.ID
+		response, err = conn.Call[proto.FindJobResponse](ctx, live, &withID)
+		return err
+	})
+	return response, err
 }
 
 func jobStatus(j *proto.JobStatus) JobStatus {

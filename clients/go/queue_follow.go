@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -42,7 +43,10 @@ func (q *QueueConsumer) extendUnsubscribed(now time.Time) (found bool) {
 
 // leaderMoved applies an error's hint, and reports whether another broker now leads the partition.
 func (l *leasing) leaderMoved(tp proto.TopicPartition, err error) bool {
-	return l.consumer.client.movedFrom(l.node, partKey{l.names[tp], tp.Partition}, err)
+	c, key := l.consumer.client, partKey{l.names[tp], tp.Partition}
+	c.reroute(key, tp.TopicID, err)
+	leader := c.cachedLeader(key).Leader
+	return errors.Is(err, ErrNotLeader) && leader != 0 && leader != l.node
 }
 
 // follow sends a partition's leftovers to its leader, without leasing from it. The caller must hold the lock.
@@ -114,16 +118,16 @@ func (q *QueueConsumer) mayResend() bool {
 }
 
 // connectToLeader connects to a partition's leader. It returns nil if that takes longer than followTimeout.
-func (q *QueueConsumer) connectToLeader(key partKey) *conn.Conn {
+func (q *QueueConsumer) connectToLeader(key partKey) (leader *conn.Conn) {
 	ctx, cancel := context.WithTimeout(q.over, followTimeout)
 	defer cancel()
-	live, _ := retried(ctx, q.client, func() (*conn.Conn, error) {
-		if node := q.client.cachedLeader(key).Leader; node != 0 {
-			return q.client.cluster.Leader(ctx, cluster.RoleConsume, node)
-		}
-		return nil, ErrPartitionUnavailable
-	}, key.topic)
-	return live
+	to := leaderOf(key)
+	to.role = cluster.RoleConsume
+	_ = q.client.do(ctx, q.client.usualCall(to), func(live *conn.Conn, _ *cluster.Topic) error {
+		leader = live
+		return nil
+	})
+	return leader
 }
 
 // failUnsent ends Close's wait for the outcomes that found no leader. Running jobs continue until their

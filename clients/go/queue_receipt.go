@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -206,10 +207,8 @@ func (a *Admin) settleReceipts(ctx context.Context, outcomes []ReceiptOutcome, b
 			NextOffset: o.Offset + 1, Attempt: uint32(o.Attempt), Outcome: o.Outcome,
 			DelayMs: millis(o.Delay), Reason: cut(o.Reason, settleReasonBytesMax), FencingToken: o.Token})
 	}
-	response, err := retried(ctx, a.client, func() (*proto.SettleResponse, error) {
-		return askPartition[proto.SettleResponse](ctx, a, first.Topic, first.Partition,
-			func(TopicID) proto.Message { return request })
-	}, first.Topic)
+	response, err := askPartition[proto.SettleResponse](ctx, a, first.Topic, first.Partition,
+		func(*cluster.Topic) proto.Message { return request })
 	if err == nil && len(response.Ranges) != len(request.Ranges) {
 		err = ErrInternal.Errorf("the broker returned %d results for %d ranges", len(response.Ranges),
 			len(request.Ranges))

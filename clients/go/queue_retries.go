@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -50,29 +52,27 @@ func (a *Admin) RetryingJobs(ctx context.Context, group string) iter.Seq2[Retryi
 }
 
 func (a *Admin) retryingPage(ctx context.Context, group string, p *QueuePartition,
-	from int64) ([]proto.QueueBlocker, error) {
-	return retried(ctx, a.client, func() ([]proto.QueueBlocker, error) {
-		response, err := askPartition[proto.DescribeQueueResponse](ctx, a, p.Topic, p.Partition,
-			func(id TopicID) proto.Message {
-				return &proto.DescribeQueueRequest{Group: group, RetryingFrom: from,
-					RetryingMax: retryingPageMax,
-					Items:       []proto.TopicPartition{{TopicID: id, Partition: p.Partition}}}
-			})
+	from int64) (page []proto.QueueBlocker, err error) {
+	err = a.withLeader(ctx, p.Topic, p.Partition, func(live *conn.Conn, t *cluster.Topic) error {
+		response, err := conn.Call[proto.DescribeQueueResponse](ctx, live, &proto.DescribeQueueRequest{
+			Group: group, RetryingFrom: from, RetryingMax: retryingPageMax,
+			Items: []proto.TopicPartition{{TopicID: t.ID, Partition: p.Partition}}})
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if len(response.Items) != 1 {
-			return nil, ErrInternal.Errorf("the broker returned %d results for 1 partition",
-				len(response.Items))
+			return ErrInternal.Errorf("the broker returned %d results for 1 partition", len(response.Items))
 		}
 		item := &response.Items[0]
-		if len(item.Retrying) > 0 {
-			return item.Retrying, nil
+		if page = item.Retrying; len(page) > 0 {
+			return nil
 		}
-		return slices.DeleteFunc(item.Blockers, func(b proto.QueueBlocker) bool {
+		page = slices.DeleteFunc(item.Blockers, func(b proto.QueueBlocker) bool {
 			return b.State != QueueDelayed || b.Offset < from
-		}), item.Error.Err()
-	}, p.Topic)
+		})
+		return item.Error.Err()
+	})
+	return page, err
 }
 
 // RetryNow ends the delay of a partition's retrying jobs in the offset range [base, next), and

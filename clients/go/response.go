@@ -232,19 +232,9 @@ func (q *queue) replace(b *batch, err error, ends ...int) []*batch {
 
 // learn updates the leader from the error's hint, or requests a metadata refresh.
 func (q *queue) learn(err error) {
-	var rejection *proto.Error
-	if errors.As(err, &rejection) && !staleMetadata(err) && rejection.Code != ErrPartitionUnavailable &&
-		rejection.Code != ErrShuttingDown {
-		return
+	if q.producer.client.reroute(partKey{q.topic.name, q.partition}, q.topic.meta.Load().ID, err) {
+		q.notBefore = time.Time{} // the new leader is known, so no backoff is needed
 	}
-	c := q.producer.client.cluster
-	if rejection != nil && c.LearnLeader(q.topic.name, q.topic.meta.Load().ID, q.partition,
-		rejection.Leader) {
-		// The new leader is known, so no backoff is needed.
-		q.notBefore = time.Time{}
-		return
-	}
-	c.RefreshLater(q.topic.name)
 }
 
 // recover moves failed batches back to the front of the queue once no response is outstanding. It

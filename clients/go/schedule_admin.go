@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
-	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -249,12 +248,9 @@ func (a *Admin) schedules(ctx context.Context, topic string) (bool, error) {
 
 // askScheduler calls the leader of a topic's schedule topic, whose id it puts into the request.
 func askScheduler[R any, P responseMessage[R]](ctx context.Context, a *Admin, topic string,
-	request proto.Message, id *[16]byte) (response *R, err error) {
-	err = a.withLeader(ctx, proto.ScheduleTopic(topic), 0,
-		func(live *conn.Conn, t *cluster.Topic) (err error) {
-			*id = t.ID
-			response, err = conn.Call[R, P](ctx, live, request)
-			return err
-		})
-	return response, err
+	request proto.Message, id *[16]byte) (*R, error) {
+	return askPartition[R, P](ctx, a, proto.ScheduleTopic(topic), 0, func(t *cluster.Topic) proto.Message {
+		*id = t.ID
+		return request
+	})
 }

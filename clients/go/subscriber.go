@@ -193,13 +193,7 @@ func (r *subscriber) tryAgain(p readPartition, err error, rejection *proto.Error
 		r.client.config.warn("the broker cannot read a partition from its storage; retrying",
 			"topic", b.topic, "partition", b.number, "error", err)
 	}
-	if !staleMetadata(err) && rejection.Code != ErrPartitionUnavailable &&
-		rejection.Code != ErrShuttingDown {
-		return
-	}
-	if r.client.cluster.LearnLeader(b.topic, b.id, b.number, rejection.Leader) {
+	if r.client.reroute(b.key(), b.id, err) {
 		b.notBefore = time.Time{}
-	} else {
-		r.client.cluster.RefreshLater(b.topic)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -108,10 +108,8 @@ func (a *Admin) transactionsPage(ctx context.Context,
 		wait, cancel = context.WithTimeout(ctx, partialWait(ctx))
 		defer cancel()
 	}
-	page, err := retried(wait, a.client, func() (*proto.DescribeTransactionsResponse, error) {
-		return askPartition[proto.DescribeTransactionsResponse](wait, a, proto.TransactionsTopic,
-			request.Partition, func(TopicID) proto.Message { return request })
-	}, proto.TransactionsTopic)
+	page, err := askPartition[proto.DescribeTransactionsResponse](wait, a, proto.TransactionsTopic, request.Partition,
+		func(*cluster.Topic) proto.Message { return request })
 	if err == nil || a.absent == nil || ctx.Err() != nil || !leaderless(err) && wait.Err() == nil {
 		return page, err
 	}
@@ -127,7 +125,7 @@ func (a *Admin) DescribeTransaction(ctx context.Context, id string) (Transaction
 	if id == "" || !utf8.ValidString(id) {
 		return Transaction{}, ErrInvalidName.Errorf("the transactional ID is empty or is not valid UTF-8")
 	}
-	response, err := askTxCoordinator[proto.DescribeTransactionsResponse](ctx, a.client, id,
+	response, err := exchange[proto.DescribeTransactionsResponse](ctx, a.client, a.client.usualCall(txCoordinator(&id)),
 		&proto.DescribeTransactionsRequest{TransactionalID: id})
 	if err != nil {
 		return Transaction{}, err
@@ -154,21 +152,8 @@ func (a *Admin) WatchProducer(ctx context.Context, coordinator uint32,
 // or DescribeTransaction. If its producer no longer has an open transaction, AbortTransaction returns
 // [ErrInvalidTransactionState].
 func (a *Admin) AbortTransaction(ctx context.Context, t Transaction) error {
-	_, err := askTxCoordinator[proto.AbortTransactionResponse](ctx, a.client, t.ID,
+	_, err := exchange[proto.AbortTransactionResponse](ctx, a.client, a.client.usualCall(txCoordinator(&t.ID)),
 		&proto.AbortTransactionRequest{TransactionalID: t.ID, ProducerID: t.ProducerID,
 			ProducerEpoch: t.ProducerEpoch})
 	return err
-}
-
-// askTxCoordinator calls a transactional ID's coordinator, and retries if the coordinator changes.
-func askTxCoordinator[R any, P responseMessage[R]](ctx context.Context, c *Client, id string,
-	request proto.Message) (*R, error) {
-	return retried(ctx, c, func() (*R, error) {
-		live, err := c.txCoordinator(ctx, id)
-		if err != nil {
-			return nil, err
-		}
-		response, err := conn.Call[R, P](ctx, live, request)
-		return response, c.txCoordinatorResponded(id, live, err)
-	}, proto.TransactionsTopic)
 }

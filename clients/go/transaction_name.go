@@ -1,7 +1,6 @@
 package pulsemq
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -95,23 +95,17 @@ func (p *txNames) give(n *txName) {
 
 // initialize gets the name's first producer ID.
 func (n *txName) initialize(ctx context.Context, c *Client) error {
-	err := c.txRetry(ctx, proto.TransactionsTopic, c.config.requestTimeout, func() (err error) {
-		// Each attempt needs a new name, because a lost connection invalidates the previous one.
-		n.ref.Name = newMemberID()
-		if n.conn, err = c.txCoordinator(ctx, n.ref.Name); err != nil {
+	n.ref.Name = newMemberID()
+	return c.do(ctx, c.patientCall(txCoordinator(&n.ref.Name)), func(live *conn.Conn, _ *cluster.Topic) error {
+		response, err := conn.Call[proto.InitTransactionResponse](ctx, live,
+			&proto.InitTransactionRequest{Name: n.ref.Name, TimeoutMs: millis(n.timeout)})
+		if err != nil {
+			n.ref.Name = newMemberID() // a lost connection invalidates the previous one
 			return err
 		}
-		response, err := conn.Call[proto.InitTransactionResponse](ctx, n.conn,
-			&proto.InitTransactionRequest{Name: n.ref.Name, TimeoutMs: millis(n.timeout)})
-		if err == nil {
-			n.ref.ProducerID, n.ref.ProducerEpoch = response.ProducerID, response.ProducerEpoch
-		}
-		return c.txCoordinatorResponded(n.ref.Name, n.conn, err)
+		n.conn, n.ref.ProducerID, n.ref.ProducerEpoch = live, response.ProducerID, response.ProducerEpoch
+		return nil
 	})
-	if errors.Is(err, ErrUnknownCommand) {
-		return ErrUnknownCommand.Errorf("the broker does not support transactions; upgrade it to release 0.3 or later")
-	}
-	return err
 }
 
 // commit commits the name's transaction, and retries until the outcome is known or ctx is done.
@@ -133,9 +127,10 @@ func (n *txName) abort(ctx context.Context, c *Client) {
 // end sends END_TRANSACTION with retries, and returns how many attempts may have reached a broker.
 func (n *txName) end(ctx context.Context, c *Client, commit bool) (sent int, err error) {
 	request := &proto.EndTransactionRequest{Transaction: n.ref, Commit: commit}
-	err = c.txRetry(ctx, proto.TransactionsTopic, 0, func() error {
-		live, err := c.txCoordinator(ctx, n.ref.Name)
-		if err := cmp.Or(err, ctx.Err()); err != nil {
+	k := c.patientCall(txCoordinator(&n.ref.Name))
+	k.within = forever
+	err = c.do(ctx, k, func(live *conn.Conn, _ *cluster.Topic) error {
+		if err := ctx.Err(); err != nil {
 			return err
 		}
 		sent++
@@ -147,7 +142,7 @@ func (n *txName) end(ctx context.Context, c *Client, commit bool) (sent int, err
 				n.conn = live
 			}
 		}
-		return c.txCoordinatorResponded(n.ref.Name, live, err)
+		return err
 	})
 	return sent, err
 }

@@ -36,6 +36,11 @@ func (c *Cluster) Moved() <-chan struct{} {
 	return c.moved
 }
 
+func (c *Cluster) announceMoveLocked() {
+	close(c.moved)
+	c.moved = make(chan struct{})
+}
+
 // Leader returns the connection to a partition leader. It stops waiting if leaders change, so that
 // the caller can look up the leader again. In a cluster, the caller handles backoff, so that it
 // checks the metadata between attempts.

@@ -78,6 +78,14 @@ func (c *Cluster) Expect(ctx context.Context, name string, partitions uint32) er
 // RefreshLater refreshes a topic in the background. Watchers are notified of the result.
 func (c *Cluster) RefreshLater(name string) { c.lookup(name) }
 
+// Refreshed is like RefreshLater, and returns a channel that is closed when the refresh has ended.
+func (c *Cluster) Refreshed(name string) <-chan struct{} {
+	if l := c.lookup(name); l != nil {
+		return l.done
+	}
+	return c.ctx.Done()
+}
+
 // unreachable returns why no broker is reachable, or nil if one is connected or none has failed.
 func (c *Cluster) unreachable() error {
 	var failures []error
@@ -197,8 +205,7 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 		}
 	}
 	if moved {
-		close(c.moved)
-		c.moved = make(chan struct{})
+		c.announceMoveLocked()
 	}
 	watchers := slices.Collect(maps.Values(c.watchers))
 	c.mu.Unlock()
@@ -248,6 +255,7 @@ func (c *Cluster) LearnLeader(topic string, id [16]byte, partition uint32,
 	c.startWatchesLocked()
 	c.topics[topic] = t.withLeader(partition, hint.NodeID, hint.LeaderEpoch)
 	c.hurryLocked(hint.NodeID)
+	c.announceMoveLocked()
 	return true
 }
 
