@@ -38,7 +38,7 @@ type Access struct {
 	OnlyOwnACLs bool
 	// CallerSubject is the distinguished name in the caller's certificate, if it has one.
 	CallerSubject string
-	// Review is set only by [Admin.DescribeAccessForReview], and is nil for brokers before release 0.9.
+	// Review is set only by [Admin.DescribeAccessForReview].
 	Review *proto.AccessReview
 }
 
@@ -62,7 +62,7 @@ func (a *Admin) AlterAccess(ctx context.Context, changes ...AccessChange) error 
 func (a *Admin) alterAccess(ctx context.Context, changes []AccessChange) (firstUser bool, _ error) {
 	request := &proto.AlterAccessRequest{Changes: changes, TimeoutMs: timeoutMs(ctx)}
 	response, err := askGuarded[proto.AlterAccessResponse](ctx, a, request, &request.MetadataEpoch)
-	return err == nil && response.FirstUser, a.explainACLs(ctx, changes, err)
+	return err == nil && response.FirstUser, err
 }
 
 // CreateUser creates a user with roles such as "role:admin". The password (secret) must have at
@@ -125,7 +125,7 @@ func (a *Admin) DescribeAccessWithACLs(ctx context.Context) (*Access, error) {
 }
 
 // DescribeAccessWithVerifiers is like DescribeAccessWithACLs, but includes the users' password verifiers,
-// for a backup. It requires the secure permission. Brokers before release 0.3 leave them empty.
+// for a backup. It requires the secure permission.
 func (a *Admin) DescribeAccessWithVerifiers(ctx context.Context) (*Access, error) {
 	return a.describeAccess(ctx, proto.DescribeAccessRequest{WithVerifiers: true, WithACLs: true})
 }
@@ -145,8 +145,6 @@ func (a *Admin) describeAccess(ctx context.Context, request proto.DescribeAccess
 			return nil, err
 		}
 		principals, acls = append(principals, page.Principals...), append(acls, page.ACLs...)
-		// If one page is from an older broker, later pages must not claim that all principals are listed.
-		request.ForReview = page.Review != nil
 		switch {
 		case !page.More || len(page.Principals)+len(page.ACLs) == 0:
 			return &Access{Caller: page.Caller, CallerGroups: page.CallerGroups, Complete: page.Complete,

@@ -2,8 +2,6 @@ package pulsemq
 
 import (
 	"context"
-	"errors"
-	"slices"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -90,18 +88,4 @@ func splitPoint(changes []AccessChange, first, limit int) int {
 		}
 	}
 	return limit
-}
-
-// explainACLs replaces the error of a broker that predates ACLs. Such a broker ignores a change's ACL, and
-// rejects the empty principal that is left.
-func (a *Admin) explainACLs(ctx context.Context, changes []AccessChange, err error) error {
-	if !errors.Is(err, ErrInvalidName) || !slices.ContainsFunc(changes, func(c AccessChange) bool { return c.ACL != nil }) {
-		return err
-	}
-	// Imports and ACLs need the same feature level.
-	if upgraded, probeErr := a.CanImport(ctx); upgraded || probeErr != nil {
-		return err
-	}
-	return ErrUnsupportedVersion.Errorf(
-		"ACLs need an upgraded cluster: upgrade every broker to release 0.5 or later, and run pulsectl upgrade finalize")
 }

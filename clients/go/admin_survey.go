@@ -134,7 +134,7 @@ func (s *survey[T]) round(ctx context.Context, only string) error {
 }
 
 // dropUnusedTopics removes the missing partitions of the topics that the group has never used. If the group's
-// coordinator doesn't respond, or is older than 0.7, all of them stay missing.
+// coordinator doesn't respond, all of them stay missing.
 func (s *survey[T]) dropUnusedTopics(ctx context.Context) {
 	needed := map[string]bool{}
 	for key := range s.missing {
@@ -183,7 +183,7 @@ func (s *survey[T]) askLeader(ctx context.Context, node uint32, expected []proto
 }
 
 // collect asks a broker for all its partitions, and then by name for the expected ones that it did not
-// cover. A broker before 0.4 covers none.
+// cover.
 func (s *survey[T]) collect(ctx context.Context, node uint32, expected []proto.TopicPartition) error {
 	items, coverage, err := s.ask(ctx, node, nil)
 	if err != nil {

@@ -16,11 +16,9 @@ import (
 
 // movingCluster returns a cluster in which node 1 leads both partitions of a topic, and loses partition 0
 // to node 2 after the client has read the metadata.
-func movingCluster(t *testing.T, topic string, old bool) *fakebroker.Cluster {
+func movingCluster(t *testing.T, topic string) *fakebroker.Cluster {
 	c := fake(t, 2)
-	if c.Create(topic, 2); old {
-		c.OmitCoverage()
-	}
+	c.Create(topic, 2)
 	c.MoveLeader(topic, 1, 1)
 	move := sync.OnceFunc(func() { c.MoveLeader(topic, 0, 2) })
 	c.SetFault(func(request proto.Message) fakebroker.Fault {
@@ -32,33 +30,24 @@ func movingCluster(t *testing.T, topic string, old bool) *fakebroker.Cluster {
 	return c
 }
 
-func withOldAndNewBrokers(t *testing.T, test func(t *testing.T, old bool)) {
-	t.Run("0.3", func(t *testing.T) { test(t, true) })
-	t.Run("current", func(t *testing.T) { test(t, false) })
-}
-
 func TestGroupOffsetsIncludeAPartitionWhoseLeaderMoves(t *testing.T) {
-	withOldAndNewBrokers(t, func(t *testing.T, old bool) {
-		offsets, err := connect(t, movingCluster(t, "t", old)).Admin().GroupOffsets(within(t), "g")
-		if err != nil || len(offsets) != 2 || offsets[0].Committed != 7 || offsets[1].Partition != 1 {
-			t.Errorf("got %+v and %v, want both partitions", offsets, err)
-		}
-	})
+	offsets, err := connect(t, movingCluster(t, "t")).Admin().GroupOffsets(within(t), "g")
+	if err != nil || len(offsets) != 2 || offsets[0].Committed != 7 || offsets[1].Partition != 1 {
+		t.Errorf("got %+v and %v, want both partitions", offsets, err)
+	}
 }
 
 func TestListGroupsIncludesAPartitionWhoseLeaderMoves(t *testing.T) {
-	withOldAndNewBrokers(t, func(t *testing.T, old bool) {
-		var names []string
-		for g, err := range connect(t, movingCluster(t, groupsTopic, old)).Admin().ListGroups(within(t)) {
-			if err != nil {
-				t.Fatal(err)
-			}
-			names = append(names, g.Group)
+	var names []string
+	for g, err := range connect(t, movingCluster(t, groupsTopic)).Admin().ListGroups(within(t)) {
+		if err != nil {
+			t.Fatal(err)
 		}
-		if slices.Sort(names); !slices.Equal(names, []string{"g0", "g1"}) {
-			t.Errorf("got the groups %v, want g0 and g1", names)
-		}
-	})
+		names = append(names, g.Group)
+	}
+	if slices.Sort(names); !slices.Equal(names, []string{"g0", "g1"}) {
+		t.Errorf("got the groups %v, want g0 and g1", names)
+	}
 }
 
 func TestGroupOffsetsNameAPartitionWithoutALeader(t *testing.T) {

@@ -91,7 +91,7 @@ func TestTypedHandlerFailsAnUndecodableJob(t *testing.T) {
 	}
 }
 
-// The group may have turned its topic's dead-letter topic off. Only an older broker is known not to allow that.
+// The group may have turned its topic's dead-letter topic off.
 func TestAnUndecodableJobIsSnoozedIfItsGroupsSettingsAreUnknown(t *testing.T) {
 	c := fake(t, 1)
 	client, ctx := connect(t, c), within(t)
@@ -101,17 +101,15 @@ func TestAnUndecodableJobIsSnoozedIfItsGroupsSettingsAreUnknown(t *testing.T) {
 	}
 	job := &QueueMessage{Record: Record{Topic: "t"}, Last: true, consumer: new(QueueConsumer)}
 	job.consumer.client, job.consumer.group = client, "g"
-	for code, want := range map[proto.Code]bool{proto.CodeNotAllowed: true, proto.CodeUnknownCommand: false} {
-		c.SetFault(func(request proto.Message) (f fakebroker.Fault) {
-			if _, lookup := request.(*proto.DescribeQueueConfigRequest); lookup {
-				f.Reject = code.Errorf("injected")
-			}
-			return f
-		})
-		err := job.keepIfUndecodable(ctx, ErrUndecodable)
-		if _, snoozed := errors.AsType[snooze](err); snoozed != want {
-			t.Errorf("after %v, the job is snoozed: %t, want %t", code, snoozed, want)
+	c.SetFault(func(request proto.Message) (f fakebroker.Fault) {
+		if _, lookup := request.(*proto.DescribeQueueConfigRequest); lookup {
+			f.Reject = ErrNotAllowed.Errorf("injected")
 		}
+		return f
+	})
+	err := job.keepIfUndecodable(ctx, ErrUndecodable)
+	if _, snoozed := errors.AsType[snooze](err); !snoozed {
+		t.Errorf("got %v, want a snooze", err)
 	}
 }
 

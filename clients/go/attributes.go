@@ -75,9 +75,6 @@ func (h *attributeHeaders) fill(m *Message, now time.Time) (size int, err error)
 	return size, nil
 }
 
-var errNoAttributes = ErrUnsupportedVersion.Errorf(
-	"the broker does not support message IDs, delays, TTLs or priorities; upgrade the broker")
-
 // ID returns the message's deduplication ID, or "" if it has none.
 func (r *Record) ID() string { return string(r.header(proto.HeaderID)) }
 

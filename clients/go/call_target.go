@@ -96,8 +96,7 @@ func (c *Client) resolve(ctx context.Context, to target) (at route, err error) {
 
 func (c *Client) resolveLeader(ctx context.Context, to target) (at route, err error) {
 	at.topic, err = c.cluster.Topic(ctx, to.topic)
-	// A broker that has no transactions rejects the name of their topic, and then the request.
-	if to.coordinates && (errors.Is(err, ErrUnknownTopic) || errors.Is(err, ErrNotAllowed) || errors.Is(err, ErrInvalidName)) {
+	if to.coordinates && (errors.Is(err, ErrUnknownTopic) || errors.Is(err, ErrNotAllowed)) {
 		return c.resolve(ctx, anyBroker())
 	}
 	if err != nil {

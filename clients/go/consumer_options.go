@@ -97,7 +97,7 @@ func ConsumerFetchRecords(n int) ConsumerOption {
 }
 
 // ConsumerFetchWait sets how long the broker waits for messages before it returns an empty fetch
-// response. It applies with [ConsumerFetchBytesMin], and to brokers before 0.7. The default is 500 ms.
+// response. It applies with [ConsumerFetchBytesMin]. The default is 500 ms.
 func ConsumerFetchWait(d time.Duration) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchWait = d }
 }

@@ -2,7 +2,6 @@ package pulsemq
 
 import (
 	"context"
-	"errors"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -40,8 +39,7 @@ func stateIn(ranges []DeadLetterRange, offset int64) DeadLetterState {
 	return DeadLetterWaiting
 }
 
-// DescribeDeadLetters returns the states of the messages in one partition of a dead-letter topic. A broker
-// before 0.4 returns [ErrUnknownCommand].
+// DescribeDeadLetters returns the states of the messages in one partition of a dead-letter topic.
 func (a *Admin) DescribeDeadLetters(ctx context.Context, topic string, partition uint32) (DeadLetters, error) {
 	var ranges []DeadLetterRange
 	for from := int64(0); ; from = ranges[len(ranges)-1].NextOffset {
@@ -103,8 +101,5 @@ func askDeadLetters[R any, P responseMessage[R]](ctx context.Context, c *Client,
 		response, err = conn.Call[R, P](ctx, live, request(t.ID))
 		return err
 	})
-	if errors.Is(err, ErrUnknownCommand) {
-		err = ErrUnknownCommand.Errorf("the broker keeps no states of dead letters; upgrade it to release 0.4 or later")
-	}
 	return response, err
 }

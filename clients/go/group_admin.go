@@ -3,7 +3,6 @@ package pulsemq
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
@@ -167,30 +166,13 @@ func (a *Admin) listGroups(ctx context.Context, each func(GroupListing) bool) er
 					return nil
 				}
 			}
-			for _, finished := range finishedBy(page, t, p.Leader) {
-				delete(missing, partKey{groupsTopic, finished})
+			for finished := range coveredBy(page.Coverage) {
+				delete(missing, partKey{groupsTopic, finished.Partition})
 			}
 			cursor = page.Cursor
 		}
 	}
 	return joinPartitions(missing)
-}
-
-// finishedBy returns the partitions of groupsTopic whose last group is on a node's page.
-func finishedBy(page *proto.ListGroupsResponse, t *cluster.Topic, node uint32) []uint32 {
-	last := len(t.Partitions) - 1
-	switch {
-	case page.Coverage != nil && len(page.Coverage.Topics) > 0:
-		return page.Coverage.Topics[0].Partitions
-	case page.Coverage != nil:
-	// Before 0.4, the cursor after a finished partition is the next one's number. There is no cursor after
-	// the last partition, so only the metadata says whether the node has listed that one.
-	case len(page.Cursor) == 2:
-		return []uint32{uint32(binary.BigEndian.Uint16(page.Cursor)) - 1}
-	case len(page.Cursor) == 0 && t.Partitions[last].Leader == node:
-		return []uint32{uint32(last)}
-	}
-	return nil
 }
 
 // DescribeGroup returns a group's members and their partitions.
@@ -232,8 +214,8 @@ func (a *Admin) DeleteGroup(ctx context.Context, group string) error {
 }
 
 // DeleteGroupOffsets makes a group leave one topic. It deletes the group's offsets there, and the states of a
-// queue group's jobs, including dead jobs. It returns [ErrGroupNotEmpty] if a member subscribes to the topic,
-// and [ErrUnknownCommand] from a broker before 0.6. If a partition stays offline, it deletes the offsets in
+// queue group's jobs, including dead jobs. It returns [ErrGroupNotEmpty] if a member subscribes to the topic.
+// If a partition stays offline, it deletes the offsets in
 // the other partitions and returns [ErrPartitionUnavailable].
 func (a *Admin) DeleteGroupOffsets(ctx context.Context, group, topic string) error {
 	d, err := ask[proto.DescribeTopicResponse](ctx, a, &proto.DescribeTopicRequest{Name: topic}) // needs no leader

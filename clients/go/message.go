@@ -32,7 +32,7 @@ type Message struct {
 	Timestamp time.Time
 
 	// The fields below are attributes that the broker acts on (see docs/queues.md). A batch with
-	// attributes is not compressed, and fails with ErrUnsupportedVersion below feature level 3.
+	// attributes is not compressed.
 
 	// ID is a deduplication ID of up to 255 bytes. A partition drops messages that repeat an ID
 	// within the topic's dedup.window.ms. If there is no key, the ID selects the partition.
@@ -52,8 +52,7 @@ type Message struct {
 	Priority uint8
 
 	// ReplayGroup is for tools that replay dead-lettered jobs. If it is set, other queue groups
-	// skip the message, and its ID is not deduplicated. Consumer groups still receive it. Brokers
-	// older than 0.3 ignore it, so set it only at feature level 5 or higher.
+	// skip the message, and its ID is not deduplicated. Consumer groups still receive it.
 	ReplayGroup string
 }
 

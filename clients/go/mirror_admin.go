@@ -144,7 +144,7 @@ func (a *Admin) readOffsetsFrom(ctx context.Context, leader uint32, group string
 // a seek or a takeover by a consumer has happened since it was read. A commit alone is not detected,
 // so the offset of a consumer that commits and leaves in between can be set back. Unlike with
 // [Admin.SeekGroup], an offset at the log start is not a reset, and doesn't follow retention.
-// If Committed is -1, it stores NegativeCommit. A broker before 0.9 rejects that with [ErrInvalidRequest].
+// If Committed is -1, it stores NegativeCommit.
 func (a *Admin) ReplaceGroupOffsets(ctx context.Context, group string, offsets []GroupOffset) error {
 	return a.seek(ctx, group, replacements(offsets), false)
 }

@@ -206,7 +206,7 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, to receiver) error {
 		if m.Partition.set || p.config.partitioner != nil {
 			size, list = size+deliverPartitionBytes, append(list, deliverPartition(number))
 		}
-		if t, err = p.lookupScheduleTopic(ctx, t); err != nil {
+		if t, err = p.lookup(ctx, t.scheduleTopic); err != nil {
 			return err
 		}
 		number = 0

@@ -30,7 +30,7 @@ const (
 )
 
 // waitsInSubscription reports whether partitions that have caught up wait in a subscription. Otherwise
-// they long-poll. Older brokers allow a connection so few subscriptions that workers could be left without one.
+// they long-poll. The upgrade tests use brokers before 0.7, which allow a connection only a few subscriptions.
 func (k *Consumer) waitsInSubscription(live *conn.Conn) bool {
 	return k.config.fetchBytesMin <= 1 && !k.config.stopAtEnd &&
 		slices.Contains(live.Hello.Features, proto.FeatureManySubscriptions)

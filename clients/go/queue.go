@@ -281,11 +281,6 @@ func (q *queue) sendOne(now time.Time) bool {
 	if live == nil || len(q.inFlight) > 0 && q.conn != live {
 		return false
 	}
-	if b.kind != batchPlain && !slices.Contains(live.Hello.Features, proto.FeatureAttributes) {
-		q.drop(b)
-		q.finish(b, errNoAttributes)
-		return true
-	}
 	if p.config.idempotent && !b.numbered {
 		if q.unsettled() {
 			return false

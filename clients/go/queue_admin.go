@@ -118,10 +118,6 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 		Window: r.WindowRecords, WindowMax: r.WindowRecordsMax,
 		Err: r.Error.Err(), Hold: r.Hold, KeyWaiting: r.KeyWaiting, Ready: r.Ready, Suspects: r.Suspects,
 	}
-	if !r.HasReady { // Available includes only as many new jobs as the window has room for
-		room := max(0, int64(p.WindowMax)-int64(p.Window))
-		p.Ready = p.Available + p.KeyWaiting + uint64(max(0, p.HighWatermark-p.HighOffset-room))
-	}
 	for _, b := range r.Blockers {
 		p.Blockers = append(p.Blockers, queueBlocker(&b))
 	}

@@ -57,7 +57,7 @@ type JobStatus struct {
 }
 
 // FindJob reports what has happened to a job. The broker knows a job's ID while the job is scheduled,
-// and for the topic's dedup.window.ms after that. It needs brokers of release 0.4 or later.
+// and for the topic's dedup.window.ms after that.
 //
 // FindJob may search the topic's scheduled messages or its whole dead-letter topic. Use it to
 // investigate a job, and not to wait for one.

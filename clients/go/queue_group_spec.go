@@ -13,12 +13,9 @@ import (
 // followTopic is the value of a queue group's setting that doesn't override the topic's.
 const followTopic = "@topic"
 
-// groupSettings returns a queue group's settings by name. It returns none if the broker is too old.
+// groupSettings returns a queue group's settings by name.
 func (a *Admin) groupSettings(ctx context.Context, group string) (map[string]string, error) {
 	entries, err := a.QueueConfig(ctx, group)
-	if errors.Is(err, ErrUnknownCommand) {
-		err = nil
-	}
 	settings := map[string]string{}
 	for _, e := range entries {
 		settings[e.Key] = e.Value

@@ -81,7 +81,7 @@ func (m *QueueMessage) Reject(reason string) *QueueOutcome {
 func (m *QueueMessage) Release() *QueueOutcome { return m.decline(proto.SettlementRelease, 0, "") }
 
 // Snooze returns the job to the queue and delays it by d, without counting the attempt. Use it when
-// a job cannot run yet. It needs a broker of release 0.3 or later.
+// a job cannot run yet.
 //
 // d must be positive and at most 7 days. Otherwise Snooze fails as [QueueMessage.Nack] does.
 func (m *QueueMessage) Snooze(d time.Duration) *QueueOutcome {

@@ -76,7 +76,7 @@ func (a *Admin) retryingPage(ctx context.Context, group string, p *QueuePartitio
 }
 
 // RetryNow ends the delay of a partition's retrying jobs in the offset range [base, next), and
-// returns their number. Other jobs are not affected. It needs a broker of release 0.3 or later.
+// returns their number. Other jobs are not affected.
 func (a *Admin) RetryNow(ctx context.Context, group, topic string, partition uint32, base,
 	next int64) (int, error) {
 	return a.settleUnleased(ctx, group, topic, partition,

@@ -2,7 +2,6 @@ package pulsemq
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -71,7 +70,7 @@ func (a *Admin) ResumeRemote(ctx context.Context, topic string) ([]RemoteTopic, 
 	}
 	_, err = askNode[proto.AlterRemoteResponse](ctx, a, d.Controller,
 		&proto.AlterRemoteRequest{Action: proto.RemoteActionResume})
-	return nil, explainRemote(err)
+	return nil, err
 }
 
 func (a *Admin) alterRemote(ctx context.Context, action proto.RemoteAction, topic string) ([]RemoteTopic, error) {
@@ -100,7 +99,7 @@ func (a *Admin) askRemote(ctx context.Context, topic string, nodes []uint32, pag
 		}
 	}, nodes...)
 	if err != nil {
-		return nil, explainRemote(err)
+		return nil, err
 	}
 	found := map[string]*RemoteTopic{}
 	var responded []uint32 // a node that hangs must not delay every topic that is asked for again
@@ -158,10 +157,3 @@ func (t *RemoteTopic) merge(node uint32, from *proto.RemoteTopic) {
 // partitionsMax keeps a malformed response from exhausting the memory. It is far above the broker's
 // limit.
 const partitionsMax = 1 << 17
-
-func explainRemote(err error) error {
-	if errors.Is(err, ErrUnknownCommand) {
-		return ErrUnknownCommand.Errorf("the broker does not support tiered storage; upgrade it to release 0.3 or later")
-	}
-	return err
-}

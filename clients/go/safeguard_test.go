@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
-	"github.com/pulsemq/pulsemq/proto"
 )
 
 func TestClosingTheClientFlushesItsProducers(t *testing.T) {
@@ -33,16 +32,6 @@ func TestOnlyALastingOutageIsLogged(t *testing.T) {
 		{40, failed, false}, {71, failed, true}, {500, failed, false}} {
 		if got := o.due(cluster.Event{Kind: step.kind, Address: "a"}, time.Unix(step.second, 0)); got != step.logged {
 			t.Errorf("second %d: logged is %v, want %v", step.second, got, step.logged)
-		}
-	}
-}
-
-func TestReadyIsEstimatedOnlyForOlderBrokers(t *testing.T) {
-	for hasReady, want := range map[bool]uint64{true: 0, false: 90} {
-		full := proto.QueuePartition{HighOffset: 10, HighWatermark: 100, WindowRecords: 10, WindowRecordsMax: 10,
-			HasReady: hasReady}
-		if got := queuePartition(&full, nil).Ready; got != want {
-			t.Errorf("with has_ready=%v, %d jobs are ready, want %d", hasReady, got, want)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package pulsemq
 
 import (
-	"context"
 	"strconv"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -17,17 +16,3 @@ func deliverPartition(number uint32) proto.Header {
 
 // deliverPartitionBytes is an upper bound on that header's size.
 const deliverPartitionBytes = headerBytesExtraMax + len(proto.HeaderDeliverPartition) + 10
-
-// lookupScheduleTopic returns the topic that receives a topic's scheduled messages.
-func (p *Producer) lookupScheduleTopic(ctx context.Context, of *producerTopic) (*producerTopic,
-	error) {
-	t, err := p.lookup(ctx, of.scheduleTopic)
-	if err != nil && len(of.scheduleTopic) <= topicNameBytesMax {
-		if code, _ := proto.CodeOf(err); code == ErrInvalidName { // how older brokers report this
-			return nil, errNoAttributes
-		}
-	}
-	return t, err
-}
-
-const topicNameBytesMax = 249

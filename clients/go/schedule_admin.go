@@ -77,7 +77,7 @@ func (a *Admin) CancelAllScheduled(ctx context.Context, topic string) error {
 // DeliverScheduled delivers a message from [Admin.DescribeScheduled] now instead of at its DeliverAt, exactly
 // once. It reports false if the message is no longer scheduled. The message is identified by its DeliverAt and
 // by its ID, or else its key, if it has one. No other scheduled message may share both. Below feature level 10,
-// the message needs a unique ID or key. It needs brokers of release 0.4 or later.
+// the message needs a unique ID or key.
 //
 // The topic's dedup.window.ms applies as it does to any delivery.
 func (a *Admin) DeliverScheduled(ctx context.Context, m *Message) (bool, error) {

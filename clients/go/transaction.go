@@ -66,7 +66,7 @@ type Tx struct {
 
 // Transact runs f once, and commits the messages that it sends and the jobs and records that it
 // acknowledges. Either all of them take effect or none does. Consumers never see the messages of an
-// aborted transaction. The broker must be at feature level 6 (release 0.3).
+// aborted transaction.
 //
 // Transact returns nil once the commit is durable. Otherwise there are three cases:
 //   - If f returns an error, the transaction aborts and Transact returns that error. If f panics,

@@ -59,8 +59,7 @@ func (a *Admin) ListTransactions(ctx context.Context, openOnly bool) iter.Seq2[T
 	return func(yield func(Transaction, error) bool) {
 		t, err := a.client.cluster.Refresh(ctx, proto.TransactionsTopic)
 		if err != nil {
-			// Without the topic, no transaction has run yet. Brokers before 0.3 reject its name.
-			if !errors.Is(err, ErrUnknownTopic) && !errors.Is(err, ErrInvalidName) {
+			if !errors.Is(err, ErrUnknownTopic) { // without the topic, no transaction has run yet
 				yield(Transaction{}, err)
 			}
 			return
@@ -142,7 +141,7 @@ func (a *Admin) DescribeTransaction(ctx context.Context, id string) (Transaction
 func (a *Admin) WatchProducer(ctx context.Context, coordinator uint32,
 	watch proto.ProducerWatch) (_ []TransactionPartition, found bool, _ error) {
 	page, err := a.transactionsPage(ctx, &proto.DescribeTransactionsRequest{Partition: coordinator, PageMax: 1, Watch: &watch})
-	if err != nil || len(page.Transactions) == 0 || page.Transactions[0].TransactionalID != "" { // 0.3 sends a list
+	if err != nil || len(page.Transactions) == 0 {
 		return nil, false, err
 	}
 	return page.Transactions[0].Partitions, true, nil

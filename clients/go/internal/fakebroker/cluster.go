@@ -12,8 +12,6 @@ import (
 
 // Cluster is the state that all nodes share.
 type Cluster struct {
-	omitCoverage bool // guarded by mu
-
 	mu           sync.Mutex
 	id           string
 	epoch        uint64

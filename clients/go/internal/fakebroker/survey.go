@@ -6,17 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// OmitCoverage makes the nodes respond like brokers before 0.4.
-func (c *Cluster) OmitCoverage() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.omitCoverage = true
-}
-
 func (c *Cluster) coverage(t *topic, partitions []uint32) *proto.Coverage {
-	if c.omitCoverage {
-		return nil
-	}
 	return &proto.Coverage{Topics: []proto.CoveredTopic{{TopicID: t.id, Partitions: partitions}}}
 }
 
