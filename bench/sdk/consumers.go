@@ -74,7 +74,7 @@ func (c *Consumers) join(ctx context.Context, i int, m *member, options []pulsem
 		}
 	}
 	reader, err := m.client.NewGroupConsumer(c.spec.Group, pulsemq.GroupTopics(c.spec.Topic),
-		pulsemq.GroupClientName("pulsebench"), pulsemq.GroupReads(options...))
+		pulsemq.GroupClientName("pulsebench"), pulsemq.GroupConsumerOptions(options...))
 	if err == nil {
 		c.readers, m.close = append(c.readers, reader), reader.Close
 	}

@@ -102,10 +102,6 @@ func GroupMaxPollInterval(d time.Duration) GroupOption {
 	return func(c *groupConfig) { c.maxPoll = d }
 }
 
-// GroupMaxPoll is an older name for [GroupMaxPollInterval]. To limit the number of messages per
-// Poll, use [ConsumerPollRecords].
-func GroupMaxPoll(d time.Duration) GroupOption { return GroupMaxPollInterval(d) }
-
 // GroupAutoCommit sets how often finished messages are committed. A message is finished when its handler
 // returns nil, or when you ack it. The default is 1 second.
 //
@@ -187,9 +183,6 @@ func GroupOnRebalance(hooks GroupHooks) GroupOption {
 func GroupConsumerOptions(options ...ConsumerOption) GroupOption {
 	return func(c *groupConfig) { c.consumer = append(c.consumer, options...) }
 }
-
-// GroupReads is an older name for [GroupConsumerOptions].
-func GroupReads(options ...ConsumerOption) GroupOption { return GroupConsumerOptions(options...) }
 
 // consumerOptions returns the reader's options. Partitions whose handlers are slow keep their prefetched records, so a high
 // concurrency lowers the default fetch size. They then leave about half of the buffer to the other partitions.

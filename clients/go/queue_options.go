@@ -97,9 +97,6 @@ func QueueHandleTimeout(d time.Duration) QueueOption {
 	return func(c *queueConfig) { c.handleMax = d }
 }
 
-// QueueHandleMax is another name for [QueueHandleTimeout].
-func QueueHandleMax(d time.Duration) QueueOption { return QueueHandleTimeout(d) }
-
 // QueueStart sets where the group starts in a partition that it has never consumed. The default is
 // [StartEarliest]. [StartLatest] applies only to partitions that exist when the worker is created;
 // later topics and partitions are read from the beginning.

@@ -620,6 +620,9 @@ func TestQueueStart(t *testing.T) {
 		!about.Stopped {
 		t.Errorf("none: %v", err)
 	}
+	if err := q.Handle(within(t), func(context.Context, *QueueMessage) error { return nil }); !errors.Is(err, ErrNoOffset) {
+		t.Errorf("Handle returned %v, want the worker to end with ErrNoOffset", err)
+	}
 	q.Close(within(t))
 	q, err = client.NewQueueConsumer("latest", QueueTopics("jobs"), QueueStart(StartLatest()))
 	if err != nil {
@@ -826,7 +829,7 @@ func TestQueueOptionsAreChecked(t *testing.T) {
 	c := fake(t, 1)
 	client := connect(t, c)
 	_, err := client.NewQueueConsumer("", QueueConcurrency(0), QueuePrefetch(-1),
-		QueueAckTimeout(time.Millisecond), QueueHandleMax(0), QueueSessionTimeout(1),
+		QueueAckTimeout(time.Millisecond), QueueHandleTimeout(0), QueueSessionTimeout(1),
 		QueueStart(StartOffset(-1)))
 	if err == nil {
 		t.Fatal("all of it is wrong")

@@ -126,7 +126,7 @@ func TestRealBrokerGroupStopAtEnd(t *testing.T) {
 func TestRealBrokerGroupResumesAfterItsOffsetsExpire(t *testing.T) {
 	t.Parallel()
 	client := connect(t, processtest.Start(t))
-	for name, every := range map[string]pulsemq.GroupOption{"automatic": pulsemq.GroupReads(),
+	for name, every := range map[string]pulsemq.GroupOption{"automatic": pulsemq.GroupConsumerOptions(),
 		"manual": pulsemq.GroupAutoCommit(0)} {
 		groupTopic(t, client, name, 1, 10)
 		if err := client.Admin().SeekGroup(within(t), name, name, map[uint32]int64{0: 3},

@@ -422,7 +422,7 @@ func TestRealBrokerGroupDoesNotBlockRetention(t *testing.T) {
 	sendNumbers(t, client, "t", 1, 0, 2)
 	busy, release := make(chan struct{}), make(chan struct{})
 	slow := openApp(t, client, "slow", "t",
-		pulsemq.GroupReads(pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest),
+		pulsemq.GroupConsumerOptions(pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest),
 			pulsemq.ConsumerPollRecords(1))).run(func(r *pulsemq.Record) {
 		if r.Offset == 1 {
 			close(busy)

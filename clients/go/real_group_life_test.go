@@ -32,7 +32,7 @@ func partitionsOf(a *groupApp) (numbers []uint32) {
 }
 
 // TestRealBrokerSlowHandler has a record that takes several session time-outs. Its member keeps its
-// place and its partitions until GroupMaxPoll, and commits what it did; one that takes longer
+// place and its partitions until GroupMaxPollInterval, and commits what it did; one that takes longer
 // leaves, another goes on, and when it comes back it joins anew. So does one that stops asking
 // without having anything in hand.
 func TestRealBrokerSlowHandler(t *testing.T) {
@@ -44,7 +44,7 @@ func TestRealBrokerSlowHandler(t *testing.T) {
 		groupTopic(t, client, "slow", 1, 3)
 		release := make(chan struct{})
 		a := openApp(t, client, "slow", "slow", pulsemq.GroupSessionTimeout(session),
-			pulsemq.GroupMaxPoll(time.Minute)).run(func(r *pulsemq.Record) {
+			pulsemq.GroupMaxPollInterval(time.Minute)).run(func(r *pulsemq.Record) {
 			if r.Offset == 1 {
 				<-release
 			}
@@ -73,7 +73,7 @@ func TestRealBrokerSlowHandler(t *testing.T) {
 			t.Parallel()
 			group := fmt.Sprint("stuck-", inHand)
 			groupTopic(t, client, group, 1, 3)
-			a := openApp(t, client, group, group, pulsemq.GroupMaxPoll(3*time.Second))
+			a := openApp(t, client, group, group, pulsemq.GroupMaxPollInterval(3*time.Second))
 			records, err := a.Poll(within(t))
 			if err != nil || len(records) != 3 {
 				t.Fatalf("%v, %v", records, err)

@@ -105,7 +105,7 @@ func TestRealBrokerGroupReset(t *testing.T) {
 					t.Fatal(err)
 				}
 				a := openApp(t, client, topic, topic,
-					pulsemq.GroupReads(c.option, pulsemq.ConsumerMode(kind))).run(nil)
+					pulsemq.GroupConsumerOptions(c.option, pulsemq.ConsumerMode(kind))).run(nil)
 				reported := a.awaitReport()
 				var rejection *pulsemq.Error
 				if !errors.Is(reported, pulsemq.ErrOffsetOutOfRange) || !errors.As(reported, &rejection) ||

@@ -349,7 +349,7 @@ func TestRealBrokerQueueLeaseExpires(t *testing.T) {
 		<-ctx.Done() // it ends with the lease
 		late <- m.Ack().Wait(within(t))
 		return nil
-	}, pulsemq.QueueAckTimeout(200*time.Millisecond), pulsemq.QueueHandleMax(time.Second),
+	}, pulsemq.QueueAckTimeout(200*time.Millisecond), pulsemq.QueueHandleTimeout(time.Second),
 		pulsemq.QueueOnError(func(_ *pulsemq.QueueMessage, err error) { reported <- err }))
 	select {
 	case <-began:

@@ -23,7 +23,7 @@ func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsem
 	name, _ := os.Hostname() // informational only
 	options := []pulsemq.GroupOption{pulsemq.GroupTopics(f.topic), pulsemq.GroupStart(from),
 		pulsemq.GroupClientName("pulsectl " + name),
-		pulsemq.GroupReads(pulsemq.ConsumerSkipCorrupt(f.skip),
+		pulsemq.GroupConsumerOptions(pulsemq.ConsumerSkipCorrupt(f.skip),
 			pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))}
 	if f.ack == "none" {
 		options = append(options, pulsemq.GroupAutoCommit(0))
