@@ -222,3 +222,14 @@ func TestCommitOffsetDoesNotPassACallWhoseSendFails(t *testing.T) {
 		b.wantCommitted(0)
 	})
 }
+
+func TestOnlyTheFirstCloseReportsAFailedSend(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		p := b.slowProducer()
+		b.reject(ErrNotAllowed, proto.CommandProduce)
+		b.must(p.SendAsync(b.Context(), &Message{Topic: "out"}, nil))
+		if first, second := p.Close(within(b)), p.Close(within(b)); !errors.Is(first, ErrNotAllowed) || second != nil {
+			b.Errorf("got %v and then %v, want the send's error and then nil", first, second)
+		}
+	})
+}

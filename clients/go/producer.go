@@ -435,7 +435,7 @@ func (p *Producer) outstanding() int64 {
 // first, the remaining messages fail with [ErrClosed], and the returned error counts them. Like
 // [Producer.Flush], Close also fails if messages without a callback have failed.
 //
-// Additional calls wait for the first one, up to their own deadline, and return the same result. Do
+// Additional calls wait for the first one, up to their own deadline, and don't report those failed sends again. Do
 // not call Close from a callback.
 func (p *Producer) Close(ctx context.Context) error {
 	if p.beginClose() {
@@ -511,7 +511,6 @@ func (p *Producer) endClose(err error) error {
 	} else if blocked {
 		p.closeErr = err
 	}
-	p.closeErr = errors.Join(p.closeErr, p.unreported.take())
-	close(p.ended)
-	return p.closeErr
+	defer close(p.ended)
+	return errors.Join(p.closeErr, p.unreported.take())
 }
