@@ -173,8 +173,6 @@ func (e *PartitionError) Error() string {
 		fate = "the partition is stopped, and resumes when the cause is fixed"
 	case how == recoveryByAssignment:
 		fate = "the group resumes if the topic is recreated"
-	case how == recoveryByRestart:
-		fate = "the partition is stopped; set a valid QueueStart, and restart the worker"
 	case how == recoveryNone:
 		fate = "the consumer is leaving its group"
 	}

@@ -511,11 +511,16 @@ func (p *queuePart) onRejected(err error) {
 	case rejection.Code.Retriable():
 		q.tryAgain(p, err, rejection)
 	case !temporary(err):
-		q.stop(p, err, recoveryNone)
-		q.fail(wrapTopic(p.topic, err))
+		q.failAt(p, err)
 	case q.interrupt(p, err):
 		q.stop(p, err, recoveryByRetry)
 	}
+}
+
+// failAt ends the worker because of a partition's permanent error.
+func (q *QueueConsumer) failAt(p *queuePart, err error) {
+	q.stop(p, err, recoveryNone)
+	q.fail(wrapTopic(p.topic, err))
 }
 
 // stop reports why a partition has stopped delivering.
@@ -541,7 +546,7 @@ func (q *QueueConsumer) begin(p *queuePart, rejection *proto.Error) {
 	}
 	switch {
 	case q.config.startNone:
-		q.stop(p, errors.Join(ErrNoOffset, rejection), recoveryByRestart)
+		q.failAt(p, errors.Join(ErrNoOffset, rejection))
 	case start.kind == startEarliest, start.kind == startLatest && q.known.isNew(p.key(), p.id):
 		p.start = rejection.Offsets.Earliest
 	case start.kind == startLatest:
@@ -549,7 +554,7 @@ func (q *QueueConsumer) begin(p *queuePart, rejection *proto.Error) {
 	case start.kind == startOffset && p.start < 0:
 		p.start = start.offset
 	case start.kind == startOffset:
-		q.stop(p, rejection, recoveryByRestart)
+		q.failAt(p, rejection)
 	default:
 		q.beginAt(p, start)
 	}

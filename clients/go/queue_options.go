@@ -104,8 +104,7 @@ func QueueStart(at Start) QueueOption {
 	return func(c *queueConfig) { c.start, c.startNone = at, false }
 }
 
-// QueueStartNone stops any partition that the group has never consumed and reports a
-// [PartitionError] that wraps [ErrNoOffset].
+// QueueStartNone ends the worker with [ErrNoOffset] if it gets a partition that the group has never consumed.
 func QueueStartNone() QueueOption { return func(c *queueConfig) { c.startNone = true } }
 
 // QueueAtMostOnce acks each job before handing it to the application. If the worker crashes, the

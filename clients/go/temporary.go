@@ -53,7 +53,6 @@ const (
 	recoveryBySeek       recovery = iota // the application decides where to continue
 	recoveryByRetry                      // the error is temporary
 	recoveryByAssignment                 // a group's topic was deleted
-	recoveryByRestart                    // a worker has no valid start offset
 	recoveryNone                         // the member ends
 )
 
