@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"reflect"
 	"runtime"
 	"sync/atomic"
 	"testing"
@@ -37,5 +38,12 @@ func TestAWorkerOutlastsEveryWayInWhichAHandlerCanFail(t *testing.T) {
 			}
 			b.must(q.Close(within(b)))
 		})
+	}
+}
+
+// The runtime scans objects of up to 512 bytes with a faster method.
+func TestAJobFitsInASmallAllocation(t *testing.T) {
+	if size := reflect.TypeFor[QueueMessage]().Size(); size > 512 {
+		t.Errorf("a QueueMessage has %d bytes, want at most 512", size)
 	}
 }

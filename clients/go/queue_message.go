@@ -29,27 +29,29 @@ type QueueMessage struct {
 	lease     *leasing
 	extendAt  time.Time // when its lease is extended next
 	until     time.Time // when its lease is over, unless it is extended
-	extended  bool      // an extension has been queued
-	abandoned bool      // its lease is no longer extended
-	handedOff bool      // its lease is only watched; extendAt is the time of the next check
-	lastLease bool      // it was past the handle timeout when its connection ended
 	token     uint64    // the fencing token; 0 until it has a receipt
-	adrift    bool      // its connection ended; see the consumer's adrift
 	arrived   time.Time
 	begun     time.Time    // when it was handed out; zero while prefetched
-	settled   bool         // an outcome was given
-	inLoop    bool         // a Messages loop has delivered it
-	lazyAck   bool         // nobody waits for its ack
 	awaitedAt *leasing     // its subscription when its handler returned with sends pending; nil if that hasn't happened
 	tx        *Tx          // the open transaction that acknowledges it, or nil
-	declined  bool         // it was nacked, rejected or released, so that transaction must abort
-	sealed    bool         // that transaction has begun to commit
-	holding   bool         // a transaction holds or has acked it, so lease renewals are expected to fail
-	passed    bool         // its loop or handler moved on while the transaction was open
 	unsent    error        // why a Nack, Snooze or transaction failed; prevents the automatic ack
 	final     QueueOutcome // that outcome
 	lost      error        // why the lease is over; nil while it is not
 	ended     func(error)  // cancels its handler's context; nil unless Handle runs the job
+
+	// The flags are adjacent to keep the struct within 512 bytes, above which garbage collection costs more.
+	extended  bool // an extension has been queued
+	abandoned bool // its lease is no longer extended
+	handedOff bool // its lease is only watched; extendAt is the time of the next check
+	lastLease bool // it was past the handle timeout when its connection ended
+	adrift    bool // its connection ended; see the consumer's adrift
+	settled   bool // an outcome was given
+	inLoop    bool // a Messages loop has delivered it
+	lazyAck   bool // nobody waits for its ack
+	declined  bool // it was nacked, rejected or released, so that transaction must abort
+	sealed    bool // that transaction has begun to commit
+	holding   bool // a transaction holds or has acked it, so lease renewals are expected to fail
+	passed    bool // its loop or handler moved on while the transaction was open
 	// Whichever comes first clears this: the handler's return, or the handle timeout. It is accessed atomically,
 	// but an atomic.Bool would make go vet reject programs that copy a message.
 	inHandler int32
@@ -57,6 +59,10 @@ type QueueMessage struct {
 
 // ErrSettled means that the job was already settled with a different outcome.
 var ErrSettled = errors.New("pulsemq: the message was already settled with a different outcome")
+
+// ErrMaybeSettled accompanies [ErrLeaseLost] if an outcome had to be resent. The broker may have stored the first attempt, in
+// which case the job is not redelivered.
+var ErrMaybeSettled = errors.New("the outcome was resent, and the first attempt may have been stored")
 
 // Ack marks the job as done. Like all outcomes, acks are batched and sent in the background. Call
 // Wait on the result to block until the ack is durable.
@@ -269,8 +275,8 @@ func (m *QueueMessage) newOutcome(outcome proto.Settlement) QueueOutcome {
 }
 
 // Wait blocks until the outcome is durable on the broker. [ErrLeaseLost] means that the lease had
-// already ended, so the job has been or will be redelivered. After any other error, the outcome may
-// or may not have reached the broker.
+// already ended, so the job has been or will be redelivered, unless the error also matches [ErrMaybeSettled]. After any
+// other error, the outcome may or may not have reached the broker.
 func (s *QueueOutcome) Wait(ctx context.Context) error {
 	s.consumer.mu.Lock()
 	defer s.consumer.mu.Unlock()
@@ -287,7 +293,7 @@ func (s *QueueOutcome) finish(err error) {
 		return
 	}
 	if s.again != nil && errors.Is(err, ErrLeaseLost) {
-		err = s.again
+		err = fmt.Errorf("%w; %w (%v)", err, ErrMaybeSettled, s.again)
 	}
 	s.over, s.err = true, err
 	if s.traced != nil {

@@ -1,7 +1,6 @@
 package pulsemq
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -208,8 +207,7 @@ func (q *QueueConsumer) forgetAdrift(now time.Time, all bool) {
 			case s.resumes:
 				s.supersede()
 			default:
-				s.finish(errors.Join(s.again,
-					ErrLeaseLost.Errorf("the connection was lost, and the client could not reconnect in time")))
+				s.finish(ErrLeaseLost.Errorf("the connection was lost, and the client could not reconnect in time"))
 			}
 		}
 		if q.adrift[tp] = left; len(left) == 0 {

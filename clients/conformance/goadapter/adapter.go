@@ -37,6 +37,9 @@ func (a *Adapter) Call(name, verb string, f line.Fields) line.Fields {
 	if about, ok := errors.AsType[*pulsemq.PartitionError](err); ok {
 		response["stopped"] = strconv.FormatBool(about.Stopped)
 	}
+	if errors.Is(err, pulsemq.ErrLeaseLost) {
+		response["maybe_settled"] = strconv.FormatBool(errors.Is(err, pulsemq.ErrMaybeSettled))
+	}
 	return response
 }
 
