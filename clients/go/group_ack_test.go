@@ -270,3 +270,45 @@ func TestATruncatedMessageDoesNotFinishItsReplacement(t *testing.T) {
 		}
 	}
 }
+
+func TestACommitAfterACloseDoesNotStoreWhatARevokeCallbackMayHaveDiscarded(t *testing.T) {
+	for _, acked := range []bool{false, true} {
+		inBubble(t, 1, func(b *bubble) {
+			b.send(0, 1, 10)
+			g := b.group(GroupOnRevoked(func([]GroupPartition) {}))
+			want, offset := error(ErrStaleEpoch), int64(0)
+			if records := b.poll(g, 0); acked {
+				g.AckBatch(records)
+				want, offset = nil, 1
+			}
+			b.must(g.Close(within(b)))
+			if err := g.Commit(within(b)); !errors.Is(err, want) {
+				b.Errorf("acked: %t; got %v, want %v", acked, err, want)
+			}
+			b.wantCommitted(offset)
+		})
+	}
+}
+
+func TestAFinishedMessageResetsTheBackoffAfterErrUnfinished(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		store(b.broker, "t", 0, 1, CompressionNone, "a", "b")
+		g := b.group()
+		records := b.poll(g, 0)
+		failAndPoll := func(offset int64) time.Duration {
+			b.wantUnfinished(pollOf(g.Poll)(within(b)), "was not acked")
+			began := time.Now()
+			records = b.poll(g, offset)
+			return time.Since(began)
+		}
+		for i, least := range []time.Duration{0, 10 * time.Millisecond, 20 * time.Millisecond, 40 * time.Millisecond} {
+			if took := failAndPoll(0); took < least || took > 2*least {
+				b.Errorf("after error %d, the poll took %v, want %v to %v", i+1, took, least, 2*least)
+			}
+		}
+		g.Ack(&records[0])
+		if took := failAndPoll(1); took > 0 {
+			b.Errorf("after an ack, the poll took %v, want no wait", took)
+		}
+	})
+}

@@ -13,10 +13,12 @@ import (
 // partitions until its session times out.
 const closeLeast = time.Second
 
-// closeRetries is how long Close retries an unreachable broker, which may be restarting. If Close has
-// a deadline, the final commit is retried until then instead. After a cancellation, closeRetries is also how long
-// Close waits for a slow broker.
+// closeRetries is how long Close tries to leave the group while a broker is unreachable. After a cancellation, it is also
+// how long Close waits for a slow broker.
 const closeRetries = 5 * time.Second
+
+// closeCommitRetries is how long a Close without a deadline retries its final commit.
+const closeCommitRetries = 30 * time.Second
 
 // Close shuts the consumer down gracefully. It waits for running handlers and their sends, or for a Records loop's
 // current message. It then commits the finished messages, and leaves the group so that other consumers take over
@@ -28,7 +30,7 @@ const closeRetries = 5 * time.Second
 // seconds for that. An unfinished message is redelivered. A static member keeps its partitions
 // until its session times out.
 //
-// During an outage, Close retries the commit until the deadline of ctx, or for five seconds if ctx has none.
+// During an outage, Close retries the commit until the deadline of ctx, or for 30 seconds if ctx has none.
 //
 // Additional calls wait for the first one. When called from a handler, a Records loop or a callback, Close
 // does not wait for its caller, whose message is redelivered.
@@ -54,9 +56,9 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	g.closed = true
 	g.settling.fire()
 	g.mu.Unlock()
-	commitRetries := closeRetries
+	commitRetries := closeCommitRetries
 	if _, ok := ctx.Deadline(); ok {
-		commitRetries = max(closeRetries, g.config.rebalance) // ctx ends by then
+		commitRetries = max(closeCommitRetries, g.config.rebalance) // ctx ends by then
 	}
 	// An application that hangs must not block the group forever.
 	ctx, forget := context.WithTimeout(ctx, g.config.rebalance)

@@ -15,7 +15,8 @@ import (
 // lower than its stored offset.
 
 // Commit acks the messages of the last Poll, or the current message of a Records loop. It then commits all finished
-// messages, and waits until the commit is durable. It also works after Close, until another consumer takes over.
+// messages, and waits until the commit is durable. It also works after Close, until another consumer takes over. If Close has
+// run a callback for revoked partitions, it can store nothing new, because the callback may have discarded those messages.
 //
 // Commit returns [ErrUnfinished] if a message of an earlier read is not acked, or if a loop has exited before acking its
 // message. That message is redelivered. Commit returns [ErrStaleEpoch] if a partition has been revoked or lost, in which case
@@ -29,6 +30,10 @@ func (g *GroupConsumer) Commit(ctx context.Context) error {
 	inCallback := g.callbacks.isCaller()
 	g.mu.Lock()
 	if err := g.awaitReturnedCalls(ctx); err != nil {
+		g.mu.Unlock()
+		return err
+	}
+	if err := g.discardedByClose(); err != nil && !inCallback {
 		g.mu.Unlock()
 		return err
 	}
@@ -55,6 +60,20 @@ func (g *GroupConsumer) Commit(ctx context.Context) error {
 	}
 	g.mu.Unlock()
 	return errors.Join(errors.Join(failed...), g.sendCommits(ctx, commits))
+}
+
+// discardedByClose returns an error if a commit would store messages that the revoke callback of Close may have discarded.
+// The caller must hold the lock.
+func (g *GroupConsumer) discardedByClose() error {
+	if !g.closed || g.config.revoked.isEmpty() {
+		return nil
+	}
+	for key, p := range g.owned {
+		if p.revoked && (p.isBusy() || p.automaticCommit().offset < p.processed) {
+			return g.astray(key)
+		}
+	}
+	return nil
 }
 
 // busyBeforeLastRead returns a partition that has open records of an earlier read, or nil. The caller must hold the lock.
@@ -264,6 +283,9 @@ func (g *GroupConsumer) uncommitted(keys []partKey, explicit bool) (commits []co
 // committable returns the position that a commit of a partition may store. Its offset is -1 if there is none. In manual mode,
 // a consumer that only looks at the earliest records leaves no offset. The caller must hold the lock.
 func (g *GroupConsumer) committable(p *groupPart, explicit bool) handedOut {
+	if !explicit && g.config.onlyExplicit {
+		return handedOut{-1, -1}
+	}
 	if explicit || !g.config.isManual() {
 		return handedOut{p.processed, p.epoch}
 	}
@@ -356,6 +378,9 @@ func (g *GroupConsumer) periodicCommits() []commit {
 // intends to read, and the next member would start over at the latest record. After a failure, the
 // periodic commits and Close store them.
 func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking) {
+	if g.config.onlyExplicit {
+		return
+	}
 	var commits []commit
 	g.mu.Lock()
 	for _, t := range got {
@@ -379,7 +404,7 @@ func (g *GroupConsumer) commitSkipped(ctx context.Context, about *PartitionError
 	key := partKey{about.Topic, about.Partition}
 	g.mu.Lock()
 	p := g.owned[key]
-	if p == nil || about.Stopped || about.Next <= p.committed || about.Next > p.automaticCommit().offset {
+	if p == nil || g.config.onlyExplicit || about.Stopped || about.Next <= p.committed || about.Next > p.automaticCommit().offset {
 		g.mu.Unlock()
 		return
 	}

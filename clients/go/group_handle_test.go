@@ -489,22 +489,29 @@ func TestASeekKeepsFinishedMessages(t *testing.T) {
 	}
 }
 
-// Without a deadline, a program that exits during an outage must not hang.
 func TestCloseRetriesTheLastCommitUntilItsDeadline(t *testing.T) {
-	for _, hasDeadline := range []bool{true, false} {
+	for _, c := range []struct {
+		deadline, outage time.Duration // without a deadline, Close has 30 seconds
+		stored           bool
+	}{
+		{50 * time.Second, 40 * time.Second, true},
+		{10 * time.Second, 18 * time.Second, false},
+		{0, 18 * time.Second, true},
+		{0, 40 * time.Second, false},
+	} {
 		inBubble(t, 1, func(b *bubble) {
 			b.send(0, 1, 10)
 			g := b.group()
 			b.reject(ErrShuttingDown, proto.CommandCommitOffset)
 			handleInBackground(b.Context(), g, func(context.Context, *Record) error { return nil })
-			defer time.AfterFunc(18*time.Second, b.heal).Stop()
-			ctx, cancel := context.WithTimeout(b.Context(), 25*time.Second)
+			defer time.AfterFunc(c.outage, b.heal).Stop()
+			ctx, cancel := context.WithTimeout(b.Context(), c.deadline)
 			defer cancel()
-			if !hasDeadline {
+			if c.deadline == 0 {
 				ctx = b.Context()
 			}
-			if err := g.Close(ctx); (err == nil) != hasDeadline || (b.committed.Load() == 1) != hasDeadline {
-				b.Errorf("with a deadline: %t; got %v and offset %d", hasDeadline, err, b.committed.Load())
+			if err := g.Close(ctx); (err == nil) != c.stored || (b.committed.Load() == 1) != c.stored {
+				b.Errorf("%+v: got %v and offset %d", c, err, b.committed.Load())
 			}
 		})
 	}

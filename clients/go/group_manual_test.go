@@ -86,3 +86,17 @@ func TestAHandlerThatNeverCommitsNeedsBoundedMemory(t *testing.T) {
 		t.Errorf("got %d ranges and the offset %d, want %d and 0", n, at, collectedRangesMax)
 	}
 }
+
+func TestWithExplicitCommitsOnlyAnAckStoresNothing(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		b.send(0, 2, 10)
+		g := b.group(GroupExplicitCommitsOnly(), GroupConsumerOptions(ConsumerPollRecords(1)))
+		g.AckBatch(b.poll(g, 0))
+		b.must(g.Commit(within(b)))
+		g.AckBatch(b.poll(g, 1))
+		b.wantCommitted(1)
+		g.commitSkipped(b.Context(), &PartitionError{Topic: "t", Next: 2})
+		b.must(g.Close(within(b)))
+		b.wantCommitted(1)
+	})
+}

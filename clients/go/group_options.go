@@ -19,16 +19,17 @@ type GroupPartition struct {
 // groupConfig holds the GroupConsumer options.
 type groupConfig struct {
 	memberConfig
-	concurrency int
-	maxPoll     time.Duration
-	commit      time.Duration // 0: manual
-	start       Start
-	startNone   bool
-	assigned    rebalance
-	prepare     func(context.Context, *GroupConsumer, []GroupPartition) error
-	revoked     rebalance
-	lost        rebalance
-	consumer    []ConsumerOption
+	concurrency  int
+	maxPoll      time.Duration
+	commit       time.Duration // 0: manual
+	onlyExplicit bool          // only the application commits
+	start        Start
+	startNone    bool
+	assigned     rebalance
+	prepare      func(context.Context, *GroupConsumer, []GroupPartition) error
+	revoked      rebalance
+	lost         rebalance
+	consumer     []ConsumerOption
 }
 
 // commitIntervalDefault also applies in manual mode.
@@ -114,6 +115,10 @@ func GroupMaxPollInterval(d time.Duration) GroupOption {
 func GroupAutoCommit(every time.Duration) GroupOption {
 	return func(c *groupConfig) { c.commit = every }
 }
+
+// GroupExplicitCommitsOnly turns off all automatic commits, including those of a rebalance, of Close and of the start offset.
+// Use it to look at a group's messages without consuming them. You still ack each message, but only your own commit stores an offset.
+func GroupExplicitCommitsOnly() GroupOption { return func(c *groupConfig) { c.onlyExplicit = true } }
 
 // GroupStart sets where the group starts in a partition that has no committed offset. The default
 // is [StartEarliest]. [StartLatest] applies only to partitions that exist when the consumer is
