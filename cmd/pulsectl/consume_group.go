@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,22 +19,28 @@ func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsem
 		return err
 	}
 	defer client.Close()
+	reading, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
 	name, _ := os.Hostname() // informational only
 	options := []pulsemq.GroupOption{pulsemq.GroupTopics(f.topic), pulsemq.GroupStart(from),
 		pulsemq.GroupClientName("pulsectl " + name),
+		pulsemq.GroupOnRebalance(failIfDeleted(reading, stop, client, f.topic)),
 		pulsemq.GroupConsumerOptions(pulsemq.ConsumerSkipCorrupt(f.skip),
 			pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))}
 	if f.ack == "none" {
-		options = append(options, pulsemq.GroupAutoCommit(0))
+		options = append(options, pulsemq.GroupExplicitCommitsOnly())
 	}
 	s.sayAbsent(ctx, client, f.topic)
 	consumer, err := client.NewGroupConsumer(f.group, options...)
 	if err != nil {
 		return err
 	}
-	err = s.whileAuthenticated(ctx, client, func(ctx context.Context) error {
+	err = s.whileAuthenticated(reading, client, func(ctx context.Context) error {
 		return s.printGroup(ctx, consumer, printer, f)
 	})
+	if stop(nil); errors.Is(context.Cause(reading), pulsemq.ErrUnknownTopic) {
+		err = context.Cause(reading)
+	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil // an interrupt is a normal exit
 	}
@@ -50,19 +55,6 @@ func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsem
 func (s *session) printGroup(ctx context.Context, consumer *pulsemq.GroupConsumer,
 	printer recordPrinter, f *consumeFlags) error {
 	left := f.count
-	show := func(record *pulsemq.Record) error {
-		err := printer.print(record)
-		if err == nil {
-			err = printer.flush() // before the ack
-		}
-		if err != nil {
-			return fmt.Errorf("write: %w", err)
-		}
-		left--
-		return nil
-	}
-	done := func() bool { return f.countGiven && left == 0 }
-	unacked := false
 	for record, err := range consumer.Records(ctx) {
 		if s.reportGap(err) {
 			continue
@@ -70,35 +62,29 @@ func (s *session) printGroup(ctx context.Context, consumer *pulsemq.GroupConsume
 		if err != nil {
 			return err
 		}
-		if unacked = f.ack == "none"; unacked {
-			break // the handler below gets this message again
+		if err := printer.print(record); err != nil {
+			return fmt.Errorf("write: %w", err)
 		}
-		if err := show(record); err != nil {
-			return err
+		if err := printer.flush(); err != nil { // before the ack
+			return fmt.Errorf("write: %w", err)
 		}
-		if consumer.Ack(record); done() {
+		consumer.Ack(record)
+		if left--; f.countGiven && left == 0 {
 			break
 		}
 	}
-	if !unacked {
-		return ctx.Err()
-	}
-	// A loop must ack, but a handler in manual mode may read forever without a commit. It starts only after the first message,
-	// because Handle would retry an error such as a missing permission.
-	s.inHandler.Store(true)
-	handling, stop := context.WithCancel(ctx)
-	defer stop()
-	var failed error
-	err := consumer.Handle(handling, func(_ context.Context, record *pulsemq.Record) error {
-		if failed = show(record); failed != nil || done() {
-			stop()
+	return ctx.Err()
+}
+
+// failIfDeleted returns hooks that fail a context if the topic has been deleted. The group may revoke its
+// partitions before a read notices that, and would then wait for the topic to be recreated.
+func failIfDeleted(ctx context.Context, fail context.CancelCauseFunc, client *pulsemq.Client, topic string) pulsemq.GroupHooks {
+	check := func(context.Context, *pulsemq.GroupConsumer, []pulsemq.GroupPartition) {
+		if _, err := client.Admin().DescribeTopic(ctx, topic); errors.Is(err, pulsemq.ErrUnknownTopic) {
+			fail(err)
 		}
-		return nil
-	})
-	if failed != nil || done() {
-		return cmp.Or(failed, ctx.Err())
 	}
-	return err
+	return pulsemq.GroupHooks{Revoked: check, Lost: check}
 }
 
 // reportGap prints an error after which a partition continues at another offset, and reports whether err is one.

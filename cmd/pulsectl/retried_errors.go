@@ -13,7 +13,7 @@ import (
 
 // retriedErrors is the client library's log handler. It prints the storage errors and rejected credentials
 // that the client keeps retrying, because the command would otherwise wait without saying why. It also prints
-// the loss of a membership or a lease, which repeats messages, and the errors that a handler loop survives.
+// the loss of a membership or a lease, which repeats messages.
 // It discards the rest of the log, for which pulsectl has its own messages.
 type retriedErrors struct {
 	slog.Handler
@@ -33,12 +33,9 @@ func (h retriedErrors) Handle(_ context.Context, r slog.Record) error {
 	}
 	for attr := range r.Attrs {
 		err, _ := attr.Value.Any().(error)
-		if strings.HasSuffix(r.Message, "continues at another offset") && h.session.reportGap(err) {
-			return nil
-		}
 		retried := err != nil && strings.HasSuffix(r.Message, "still trying")
 		rejected := retried && errors.Is(err, pulsemq.ErrUnauthenticated)
-		if rejected || retried && h.session.inHandler.Load() || errors.Is(err, pulsemq.ErrStorageError) {
+		if rejected || errors.Is(err, pulsemq.ErrStorageError) {
 			fmt.Fprintf(h.session.err, "pulsectl: %s; retrying\n", printable(h.session.formatError(err)))
 		}
 		if rejected {

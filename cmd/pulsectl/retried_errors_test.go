@@ -40,16 +40,3 @@ func TestALostMembershipOrLeaseIsPrinted(t *testing.T) {
 		}
 	}
 }
-
-func TestErrorsThatAHandlerLoopSurvivesArePrinted(t *testing.T) {
-	var out strings.Builder
-	s := &session{err: newConsole(&out)}
-	s.inHandler.Store(true)
-	log := slog.New(retriedErrors{slog.DiscardHandler, s})
-	log.Warn("pulsemq: a partition continues at another offset", "group", "g",
-		"error", &pulsemq.PartitionError{Topic: "t", Next: 7, Err: pulsemq.ErrOffsetOutOfRange.Errorf("deleted")})
-	log.Warn("pulsemq: consuming failed; still trying", "error", pulsemq.ErrNotAllowed.Errorf("denied"))
-	if got := out.String(); !strings.Contains(got, "continuing at offset 7\n") || !strings.HasSuffix(got, "; retrying\n") {
-		t.Errorf("got %q, want the skipped offsets and the retried error", got)
-	}
-}

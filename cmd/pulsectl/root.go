@@ -61,7 +61,6 @@ type session struct {
 	rejection sync.Once               // see reportRejection
 
 	credentialsRejected chan struct{} // has a value if the client has started to retry rejected credentials
-	inHandler           atomic.Bool   // a handler loop runs, so temporary errors reach only the client's log
 }
 
 // execute runs one call and returns its exit code.
