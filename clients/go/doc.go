@@ -20,14 +20,15 @@
 // The client closes a connection that is silent for three [ClientKeepalive] intervals or exceeds
 // [ClientRequestTimeout]. It then reconnects and resends the requests that are safe to retry. Each
 // attempt resolves the host name again, and tries both the broker's advertised address and the
-// address that last worked.
+// address that last worked. Consumers wait during an outage. If a broker stays unreachable for 5 seconds,
+// the client logs a warning, unless you set [ClientOnConnection].
 //
 // # Send results
 //
 // Every message that SendAsync accepts gets exactly one result, within the delivery timeout. On
 // success, the [Result] has the message's offset and durability. If the error matches
 // [ErrMaybeStored], the message may have been stored anyway, as after a timeout. Otherwise it was
-// not stored.
+// not stored. A message must fit in one batch, which the broker limits to 1 MiB by default.
 //
 // # Idempotence and ordering
 //
