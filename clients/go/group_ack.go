@@ -117,6 +117,21 @@ func (p *groupPart) deliver(t *taken, from, to int, since time.Duration) {
 	}
 }
 
+// deliverNext is a faster deliver for a handler's record that continues the last open range, as it does while earlier calls wait for
+// their sends. It does nothing and returns false for any other record.
+func (p *groupPart) deliverNext(r *Record) bool {
+	if p.open.isEmpty() {
+		return false
+	}
+	last := &p.open.ranges[len(p.open.ranges)-1]
+	if last.next != r.Offset || last.epoch != r.LeaderEpoch || last.moves != p.moves {
+		return false
+	}
+	last.next++
+	p.read, p.delivered = handedOut{last.next, last.epoch}, last.next
+	return true
+}
+
 // moveTo forgets the open messages in [base, next) without finishing them, because reading continues at another position.
 func (p *groupPart) moveTo(at handedOut, base, next int64) {
 	if o := p.acks.open; o != nil && o.unfinished == nil && p.open.hasBelow(o.offset) {

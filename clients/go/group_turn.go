@@ -118,7 +118,9 @@ func (g *GroupConsumer) beginCall(turn *handlerTurn, from, n int) bool {
 	case from > 0 && took >= turnTimeMax, !g.reader.handOutRange(t, from+n):
 		return false
 	}
-	p.deliver(t, from, from+n, 0)
+	if from+n == len(t.records) || n > 1 || !p.deliverNext(&t.records[from]) {
+		p.deliver(t, from, from+n, 0)
+	}
 	turn.since, turn.current = now, callRecords{p, t.records[from].Offset, p.delivered, p.moves}
 	return true
 }

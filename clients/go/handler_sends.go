@@ -94,7 +94,10 @@ type sendFailure struct {
 
 // beginSend adds a send to the running handler call of ctx. It returns nil if there is none.
 func beginSend(ctx context.Context) *callSends {
-	c, _ := ctx.Value(handlerCallKey{}).(*handlerCall)
+	c, direct := ctx.(*handlerCall)
+	if !direct {
+		c, _ = ctx.Value(handlerCallKey{}).(*handlerCall)
+	}
 	if c == nil {
 		return nil
 	}
