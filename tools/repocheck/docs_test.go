@@ -49,8 +49,10 @@ func mapsDirectories(t *testing.T, file, title string, present []string) {
 	}
 }
 
+func makefiles(t *testing.T) string { return read(t, "Makefile") + read(t, "tools/suites.mk") }
+
 func TestREADMENamesTargetsThatExist(t *testing.T) {
-	makefile := read(t, "Makefile")
+	makefile := makefiles(t)
 	for _, match := range regexp.MustCompile("(?m)(?:`|^    )make ([a-z]+)").FindAllStringSubmatch(read(t,
 		"README.md"), -1) {
 		if !strings.Contains(makefile, "\n"+match[1]+":") {
@@ -60,7 +62,7 @@ func TestREADMENamesTargetsThatExist(t *testing.T) {
 }
 
 func TestMakeListsEveryTarget(t *testing.T) {
-	makefile := read(t, "Makefile")
+	makefile := makefiles(t)
 	targets := regexp.MustCompile(`(?m)^\.PHONY: (.*)$`).FindAllStringSubmatch(makefile, -1)
 	for _, target := range targets {
 		if !regexp.MustCompile(`(?m)^` + target[1] + `:.* ## \S`).MatchString(makefile) {
@@ -222,8 +224,7 @@ func anchors(text string) []string {
 // runs instead of hundreds.
 func TestMakeDefaultsAreDefinedOnce(t *testing.T) {
 	seen := map[string]bool{}
-	for _, m := range regexp.MustCompile(`(?m)^([A-Z]+)\s*\?=`).FindAllStringSubmatch(read(t,
-		"Makefile"), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^([A-Z]+)\s*\?=`).FindAllStringSubmatch(makefiles(t), -1) {
 		if seen[m[1]] {
 			t.Errorf("the Makefile gives %s a default twice; the second has no effect", m[1])
 		}
