@@ -119,11 +119,21 @@ func TestFlushReportsAFailedSendOfAJobThatItsHandlerHasAcked(t *testing.T) {
 	})
 }
 
-// seekAtSecond runs a handler that sends for offset 0, and seeks when it first gets offset 1.
-func (b *bubble) seekAtSecond(to int64) (g *GroupConsumer, result <-chan error) {
+// seekAtSecond runs a handler that sends for offset 0, and seeks to offset 3 when it first gets offset 1. The send
+// takes almost a second. With overtakes, the seek ends before the send does. Otherwise it waits behind the send.
+func (b *bubble) seekAtSecond(overtakes bool) (g *GroupConsumer, result <-chan error) {
 	store(b.broker, "t", 0, 1, CompressionNone, "a", "b", "c", "d")
 	g = b.group(GroupAutoCommit(100 * time.Millisecond))
 	p, sought := b.slowProducer(), false
+	if overtakes {
+		b.broker.SetFault(func(m proto.Message) fakebroker.Fault {
+			f := b.respond(m)
+			if m.Command() == proto.CommandProduce {
+				f.Lag = 900 * time.Millisecond
+			}
+			return f
+		})
+	}
 	return g, handleInBackground(b.Context(), g, func(ctx context.Context, r *Record) error {
 		switch {
 		case sought:
@@ -132,13 +142,14 @@ func (b *bubble) seekAtSecond(to int64) (g *GroupConsumer, result <-chan error) 
 			return p.SendAsync(ctx, &Message{Topic: "out"}, nil)
 		}
 		sought = true
-		return g.Seek(ctx, "t", 0, StartOffset(to))
+		time.Sleep(10 * time.Millisecond) // the send reaches the broker first
+		return g.Seek(ctx, "t", 0, StartOffset(3))
 	})
 }
 
 func TestASeekKeepsAnEarlierCallOpenUntilItsSendIsStored(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
-		g, _ := b.seekAtSecond(3)
+		g, _ := b.seekAtSecond(true)
 		if time.Sleep(500 * time.Millisecond); b.committed.Load() != 0 || g.Assignment()[0].Offset != 0 {
 			b.Errorf("got the commit %d and %v, want offset 0 while the send is pending", b.committed.Load(), g.Assignment())
 		}
@@ -147,15 +158,17 @@ func TestASeekKeepsAnEarlierCallOpenUntilItsSendIsStored(t *testing.T) {
 }
 
 func TestASendThatFailsAfterASeekRedeliversItsMessage(t *testing.T) {
-	inBubble(t, 1, func(b *bubble) {
-		b.reject(ErrNotAllowed, proto.CommandProduce)
-		g, result := b.seekAtSecond(3)
-		if err := <-result; !errors.Is(err, ErrNotAllowed) {
-			b.Fatalf("got %v, want the send's error", err)
-		}
-		b.wantCommitted(0)
-		b.poll(g, 0)
-	})
+	for _, overtakes := range []bool{true, false} {
+		inBubble(t, 1, func(b *bubble) {
+			b.reject(ErrNotAllowed, proto.CommandProduce)
+			g, result := b.seekAtSecond(overtakes)
+			if err := <-result; !errors.Is(err, ErrNotAllowed) {
+				b.Fatalf("the seek overtakes: %t; got %v, want the send's error", overtakes, err)
+			}
+			b.wantCommitted(0)
+			b.poll(g, 0)
+		})
+	}
 }
 
 func TestAnEarlierCallDoesNotFinishALaterDelivery(t *testing.T) {
