@@ -2,6 +2,7 @@
 
 import { PulseError } from './errors.js';
 import type { TopicPartition } from './records/record.js';
+import { Backoff, ignore, Latch } from './waiting.js';
 
 /** Why a message had to be acked, and how to fix the program. */
 export const advice = {
@@ -21,7 +22,7 @@ export const advice = {
   left: ['before its loop exited', 'Add consumer.ack(record) before you exit the loop'],
   sends: [
     "because its handler's sends were not confirmed",
-    "Catch a send's error in the handler to ignore it",
+    "To ignore a send's error, await the send in the handler and catch it",
   ],
   rewind: [
     'before its partition moved back',
@@ -46,4 +47,37 @@ export function unfinishedError(
     'UNFINISHED',
     `${topic}/${partition} offset ${String(offset)} was not acked ${when}, and will be redelivered. ${fix}`,
   );
+}
+
+/** Slows down a loop that catches UNFINISHED and reads again without ever acking. */
+export class UnfinishedStreak {
+  private count = 0; // the errors since a message was last finished
+  private resumesAt = 0;
+  private readonly backoff = new Backoff();
+  private readonly closed = new Latch();
+
+  /** Whether the next read has to call `wait` first. */
+  get delaysRead(): boolean {
+    return this.resumesAt > 0;
+  }
+
+  add(): void {
+    if (++this.count > 1) this.resumesAt = performance.now() + this.backoff.next();
+  }
+
+  reset(): void {
+    this.count = this.resumesAt = 0;
+    this.backoff.reset();
+  }
+
+  /** Ends early, without throwing, when the signal aborts or the consumer closes. */
+  async wait(signal: AbortSignal | undefined): Promise<void> {
+    const { closed, resumesAt } = this;
+    await closed.within(resumesAt - performance.now(), () => closed.isSet, signal).catch(ignore);
+    if (!signal?.aborted) this.resumesAt = 0;
+  }
+
+  close(): void {
+    this.closed.set();
+  }
 }

@@ -2,9 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { codes } from '../src/protocol/tables.js';
 import type { ConsumerRecord } from '../src/records/record.js';
-import { ignore } from '../src/waiting.js';
-import { handedOver, join } from './group.js';
+import { Backoff, ignore } from '../src/waiting.js';
+import { handedOver, join, sleep } from './group.js';
+import { batchAt } from './simulation.js';
 import { commits, read, reassign } from './topic.js';
 
 const manual = { commitInterval: false } as const;
@@ -129,4 +131,77 @@ void test('commit() after a break stores the acks, and fails for the unacked mes
   await assert.rejects(nodes.finish(group.commit()), { ...unfinished, message: /offset 1 / });
   assert.deepEqual(commits(nodes), ['0:1']);
   assert.deepEqual(await read(nodes, group, 1), ['0:1']);
+});
+
+void test('in manual mode, the periodic commit stores the acks inside a handler', async (t) => {
+  const { nodes, group } = await join(t, [5], manual);
+  const rows: ConsumerRecord[] = [];
+  void group.handle((record) => {
+    if (rows.push(record) === 3) group.ack(rows.splice(0));
+  });
+  await nodes.run(1100);
+  assert.deepEqual(commits(nodes), ['0:3']);
+  group.ack(rows.slice(1));
+  await nodes.run(1100);
+  assert.deepEqual(commits(nodes), ['0:3']);
+  group.ack(rows);
+  await nodes.finish(group.close());
+  assert.deepEqual(commits(nodes), ['0:3', '0:5']);
+});
+
+for (const how of ['ack', 'a list of acks', 'commitRecord', 'transaction']) {
+  void test(`a late ${how} doesn't finish the record that replaced a truncated one`, async (t) => {
+    const { nodes, topic, group } = await join(t, [1], manual);
+    const [old] = await nodes.finish(group.poll());
+    assert.ok(old);
+    const truncation = { epoch: 1, endOffset: 0n };
+    topic.ends.set(0, 0n);
+    const error = { code: codes.OFFSET_OUT_OF_RANGE.number, text: '', truncation };
+    topic.push(0, { batches: Buffer.of(), error });
+    await assert.rejects(nodes.finish(group.poll()), { offset: 0n });
+    await nodes.run(100);
+    topic.push(0, { batches: batchAt(0n, 1, 2) });
+    const records = await nodes.finish(group.poll());
+
+    if (how === 'commitRecord')
+      await assert.rejects(nodes.finish(group.commitRecord(old)), unfinished);
+    else if (how === 'transaction') assert.throws(() => group.claim(old, {}), /truncated/);
+    else group.ack(how === 'ack' ? old : [old]);
+    await nodes.run(1100);
+    assert.deepEqual(commits(nodes), []);
+    group.ack([...records]);
+    await nodes.finish(group.close());
+    assert.deepEqual(commits(nodes), ['0:1']);
+  });
+}
+
+void test('an ack of a poll that the application has changed covers only what is left', async (t) => {
+  const { nodes, group } = await join(t, [3]);
+  const records = await nodes.finish(group.poll());
+  records.copyWithin(1, 2);
+  group.ack(records);
+  await nodes.finish(group.close());
+  assert.deepEqual(commits(nodes), ['0:1']);
+});
+
+void test('a read backs off after a second UNFINISHED, until a message is acked', async (t) => {
+  t.mock.method(Backoff.prototype, 'next', () => 300);
+  const { nodes, group } = await join(t, [3]);
+  const readTwice = async (): Promise<boolean> => {
+    nodes.resetLog();
+    await nodes.finish(group.poll({ most: 1 }));
+    await assert.rejects(nodes.finish(group.poll()), unfinished);
+    return nodes.ms >= 250;
+  };
+  assert.deepEqual([await readTwice(), await readTwice(), await readTwice()], [false, false, true]);
+
+  nodes.resetLog();
+  const timeout = new AbortController();
+  void sleep(10).then(timeout.abort.bind(timeout));
+  assert.deepEqual(await nodes.finish(group.poll(timeout)), []);
+  assert.ok(nodes.ms < 50, 'expected the signal to end the backoff');
+
+  await read(nodes, group, 1);
+  group.seek('t', 0, 2);
+  assert.deepEqual([await readTwice(), await readTwice()], [false, false]);
 });

@@ -51,7 +51,7 @@ const handlers: Record<string, [(producer: Producer) => unknown, object?]> = {
     async (p) => Promise.any([(await p.submit('out', large)).result(), Promise.resolve()]),
     tooLarge,
   ],
-  'passes a callback to then': [(p) => void p.send('out', large).then(ignore, ignore)],
+  'passes a callback to then': [(p) => void p.send('out', large).then(ignore, ignore), tooLarge],
   'awaits a send in a try block': [
     async (p) => {
       try {
@@ -63,7 +63,20 @@ const handlers: Record<string, [(producer: Producer) => unknown, object?]> = {
   ],
   flushes: [(p) => p.submit('out', large).then(() => p.flush()), { code: 'SENDS_FAILED' }],
   'catches a send': [(p) => p.send('out', large).catch(ignore)],
-  'catches a chain later': [(p) => void p.send('out', large).then(ignore).catch(ignore)],
+  'catches a chain later': [(p) => void p.send('out', large).then(ignore).catch(ignore), tooLarge],
+  'catches a chain': [(p) => p.send('out', large).then(ignore).catch(ignore)],
+  'races a send that has a catch': [
+    (p) => Promise.race([p.send('out', large).catch(ignore), Promise.resolve()]),
+    tooLarge,
+  ],
+  'awaits allSettled': [(p) => Promise.allSettled([p.send('out', large), p.send('out', 'v')])],
+  'awaits a send only after it has returned': [
+    (p) => {
+      const sent = p.send('out', 'v', { partition: 9 });
+      void setImmediate().then(() => sent.catch(ignore));
+    },
+    { code: 'INVALID_PARTITION' },
+  ],
   'catches a result': [async (p) => (await p.submit('out', large)).result().catch(ignore)],
   'catches a flush': [(p) => p.submit('out', large).then(() => p.flush().catch(ignore))],
 };

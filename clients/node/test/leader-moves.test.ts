@@ -303,3 +303,44 @@ void test('a reconnect reclaims only the rest of the last lease', async (t) => {
   await nodes.run(200);
   assert.ok(job.signal.aborted, 'expected the lease to end on time');
 });
+
+void test('a lease that expires while the broker is unreachable is lost', async (t) => {
+  t.mock.method(Backoff.prototype, 'next', () => 50);
+  const nodes = await Nodes.start(t);
+  const log = warnings(t);
+  nodes.on(calls.heartbeat, () => ok);
+  const worker = await startWorker(nodes);
+  push(nodes);
+  const job = await nodes.finish(worker.poll());
+  assert.ok(job);
+  await nodes.finish(job.extend(400));
+  await nodes.run(500); // the renewal has moved the lease's end
+  nodes.down.add(1);
+  for (const live of nodes.cluster.dialer.connections())
+    live.end(new PulseError('DISCONNECTED', ''));
+  await nodes.run(150);
+  assert.ok(!job.lost, 'expected the lease to be valid');
+  await nodes.run(300);
+  assert.deepEqual([job.lost, job.signal.aborted], [true, true]);
+  assert.match(log.join(), /lost its lease.*unreachable/);
+  await assert.rejects(nodes.finish(job.ack()), { code: 'LEASE_LOST' });
+});
+
+void test("a worker's read backs off after a second UNFINISHED", async (t) => {
+  t.mock.method(Backoff.prototype, 'next', () => 300);
+  const nodes = await Nodes.start(t);
+  const worker = await startWorker(nodes);
+  const waited: boolean[] = [];
+  for (const acks of [false, false, true, false, false]) {
+    await nodes.run(30);
+    push(nodes);
+    nodes.resetLog();
+    const loop = worker.messages();
+    const { value: job } = await nodes.finish(loop.next());
+    waited.push(nodes.ms > 200);
+    if (!acks) await assert.rejects(loop.next(), { code: 'UNFINISHED' });
+    else void job?.ack();
+    await loop.return();
+  }
+  assert.deepEqual(waited, [false, false, true, false, false]);
+});

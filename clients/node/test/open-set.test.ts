@@ -41,6 +41,14 @@ for (const seed of [1, 2, 3]) {
   });
 }
 
+void test('a set that is full covers new messages with its last range', () => {
+  const set = new OpenSet();
+  for (let n = 0n; n < 100n; n += 2n)
+    set.addBounded({ base: n, next: n + 1n, before: 1, epoch: 1, since: 0 }, 3);
+  const ranges = set.clear().map(({ base, next }) => [base, next].join('-'));
+  assert.deepEqual(ranges, ['0-1', '2-3', '4-99']);
+});
+
 void test('consecutive messages share a range', () => {
   const set = new OpenSet();
   for (let n = 0n; n < 100n; n++) set.add({ base: n, next: n + 1n, before: 1, epoch: 1, since: 0 });

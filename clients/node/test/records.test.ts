@@ -5,6 +5,7 @@ import { test } from 'node:test';
 
 import { parseBrokers, show } from '../src/net/address.js';
 import { scram } from '../src/net/login.js';
+import { prepare } from '../src/produce/message.js';
 import { Batch } from '../src/records/batch.js';
 import { Builder } from '../src/records/builder.js';
 import { codecFor, decompress } from '../src/records/codec.js';
@@ -44,6 +45,16 @@ void test('batches are read', () => {
     if (golden) assert.deepEqual(records, golden);
     assert.throws(() => Batch.split(bytes.subarray(0, -1)), /truncated/);
   }
+});
+
+void test("a header's name may differ from that of the previous record", () => {
+  // The character codes of 'Ã©' are the UTF-8 bytes of 'é'.
+  const names = ['type', 'type', 'typo', 'typ', '', 'Ã©', 'é'];
+  const builder = new Builder();
+  for (const name of names) builder.add(prepare('v', { headers: [[name, 'v']] }), 1 << 20);
+  const batch = builder.build(codecFor('none'), { producerId: -1n, producerEpoch: -1 }, -1);
+  const read = new Batch(batch).records(place).map(({ headers }) => headers[0]?.[0]);
+  assert.deepEqual(read, names);
 });
 
 void test('batches are built', () => {

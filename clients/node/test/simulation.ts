@@ -12,6 +12,7 @@ import type { Settings } from '../src/net/dialer.js';
 import { prepare } from '../src/produce/message.js';
 import type { Failure } from '../src/protocol/shared.js';
 import { calls } from '../src/protocol/tables.js';
+import { layout } from '../src/records/batch.js';
 import { Builder } from '../src/records/builder.js';
 import { codecFor } from '../src/records/codec.js';
 import { ignore, optional, race } from '../src/waiting.js';
@@ -24,11 +25,12 @@ export const topicId = '0'.repeat(32);
 const limits = { batchBytesMax: 1 << 20, batchRecordsMax: 8192, producerBatchesInFlightMax: 5 };
 
 /** Returns a batch with one record. */
-export function batchAt(offset: bigint, valueBytes = 1): Buffer {
+export function batchAt(offset: bigint, valueBytes = 1, leaderEpoch = 1): Buffer {
   const builder = new Builder();
   builder.add(prepare(Buffer.alloc(valueBytes), {}), 0);
   const batch = builder.build(codecFor('none'), { producerId: -1n, producerEpoch: -1 }, -1);
   batch.writeBigInt64BE(offset);
+  batch.writeInt32BE(leaderEpoch, layout.epoch);
   return batch;
 }
 

@@ -14,12 +14,14 @@ import { keyOf } from './reading.js';
  */
 const deliveryTimesMax = 1000;
 
+type Records = ConsumerRecord | readonly ConsumerRecord[];
+
 /** The messages of the last poll or loop iteration. */
 interface LastRead {
   readonly p: Partition;
   readonly base: bigint;
   readonly next: bigint;
-  readonly record: ConsumerRecord | undefined; // the only one, in a loop
+  readonly records: Records;
   readonly moves: number; // the partition's at that time
   /** 'left' means that the loop has exited. The message can still be acked until the next read. */
   by: 'poll' | 'loop' | 'left';
@@ -27,6 +29,16 @@ interface LastRead {
 
 const isIn = ({ place }: Partition, record: TopicPartition): boolean =>
   place.partition === record.partition && place.topic === record.topic;
+
+const haveSameLeader = (a: ConsumerRecord, b: ConsumerRecord): boolean =>
+  a.partition === b.partition && a.topic === b.topic && a.leaderEpoch === b.leaderEpoch;
+
+/** Compares identities, which is much cheaper than arithmetic on each bigint offset. */
+function areSame(a: Records, b: Records): boolean {
+  if (a === b) return true;
+  if ('offset' in a || 'offset' in b) return false;
+  return a.length === b.length && a.every((record, i) => record === b[i]);
+}
 
 const openSince = (p: Partition): number => p.open.first?.since ?? Infinity;
 
@@ -42,27 +54,37 @@ export abstract class Acking extends Committing {
   /**
    * Finishes messages from a loop or poll. The group commits each partition up to its first message
    * that is not acked, so acks may come in any order. An ack sends no request, and does nothing if
-   * the message was already acked. After a revocation or rewind, it does nothing until that offset
-   * is delivered again.
+   * the message was already acked. After a revocation or rewind, it does nothing until that message
+   * is delivered again. It doesn't wait for your sends, so await them first.
    */
   ack(records: ConsumerRecord | readonly ConsumerRecord[]): void {
-    if ('offset' in records) {
-      const { last } = this;
-      if (records === last?.record && !last.p.held) this.finish(last.p, last.base, last.next);
-      else this.finish(this.partitionOf(records), records.offset, records.offset + 1n);
-      return;
-    }
-    let p: Partition | undefined;
-    let [base, next] = [0n, 0n];
+    const { last } = this;
+    if (last && !last.p.held && areSame(records, last.records))
+      this.finish(last.p, last.base, last.next);
+    else if ('offset' in records) this.ackRange(records, records.offset + 1n);
+    else this.ackList(records);
+  }
+
+  private ackList(records: readonly ConsumerRecord[]): void {
+    let first: ConsumerRecord | undefined;
+    let next = 0n;
     for (const record of records) {
-      if (!p || record.offset !== next || !isIn(p, record)) {
-        this.finish(p, base, next);
-        p = this.partitionOf(record);
-        base = record.offset;
+      if (!first || record.offset !== next || !haveSameLeader(first, record)) {
+        if (first) this.ackRange(first, next);
+        first = record;
       }
       next = record.offset + 1n;
     }
-    this.finish(p, base, next);
+    if (first) this.ackRange(first, next);
+  }
+
+  /** Finishes the messages from one up to an offset, unless a truncation has replaced them. */
+  private ackRange(first: ConsumerRecord, next: bigint): void {
+    const p = this.partitionOf(first);
+    if (!p || p.acks.aborted) return;
+    const wasOpen = p.open.removeOfEpoch(first.offset, next, first.leaderEpoch);
+    const wasCollected = p.collected.removeOfEpoch(first.offset, next, first.leaderEpoch);
+    if (wasOpen || wasCollected) this.noteFinished();
   }
 
   protected partitionOf(record: TopicPartition): Partition | undefined {
@@ -72,17 +94,20 @@ export abstract class Acking extends Committing {
   }
 
   /** Closes the open messages in [base, next), unless an aborted transaction has given them back. */
-  protected finish(p: Partition | undefined, base: bigint, next: bigint): void {
-    if (!p || p.acks.aborted || !p.open.remove(base, next)) return;
+  protected finish(p: Partition, base: bigint, next: bigint): void {
+    if (!p.acks.aborted && p.open.remove(base, next)) this.noteFinished();
+  }
+
+  private noteFinished(): void {
     this.committing = true;
+    this.streak.reset();
     this.asked.notify();
   }
 
   /** Finishes the messages of a handler call. In manual mode, that causes no commit. */
   protected finishCall(p: Partition, base: bigint, next: bigint): void {
     if (this.options.commitInterval) this.finish(p, base, next);
-    else if (!p.acks.aborted && p.open.remove(base, next) && next > p.handledEnd)
-      p.handledEnd = next;
+    else if (!p.acks.aborted) p.collect(base, next);
   }
 
   /** The last read, unless its partition has moved to another offset since. */
@@ -124,9 +149,17 @@ export abstract class Acking extends Committing {
     this.wakeWhenOverdue(openSince(p));
   }
 
-  protected override handedOut(p: Partition, first: ConsumerRecord, by: 'poll' | 'loop'): void {
-    const record = by === 'loop' ? first : undefined;
-    this.last = { p, base: first.offset, next: p.gapStart, record, moves: p.moves, by };
+  protected override handedOut(p: Partition, record: ConsumerRecord): void {
+    const { gapStart: next, moves } = p;
+    this.last = { p, base: record.offset, next, records: record, moves, by: 'loop' };
+  }
+
+  protected override polled(p: Partition, records: ConsumerRecord[]): void {
+    const [first] = records;
+    const { gapStart: next, moves } = p;
+    // The application may change its array.
+    if (first)
+      this.last = { p, base: first.offset, next, records: records.slice(), moves, by: 'poll' };
   }
 
   protected override beginRead(): void {
@@ -141,20 +174,20 @@ export abstract class Acking extends Committing {
 
   protected override loopEnded(record: ConsumerRecord | undefined, early: boolean): void {
     const { last } = this;
-    if (record && last?.record === record)
+    if (record && last?.records === record)
       last.by = early || this.options.commitInterval ? 'left' : 'poll';
     this.asked.notify();
   }
 
-  /** Makes the message at which a loop has exited arrive again, and returns it, unless it was acked. */
-  protected giveBackLeft(): ConsumerRecord | undefined {
+  /** Makes the message at which a loop has exited arrive again, and returns that read, unless it was acked. */
+  protected giveBackLeft(): LastRead | undefined {
     if (this.last?.by !== 'left') return undefined;
     const left = this.lastRead;
     this.last = undefined;
     if (!left) return undefined;
     const unacked = left.p.awaitsAck && left.p.open.find(left.base);
     this.rereadFrom(left.p, left.base);
-    return unacked ? left.record : undefined;
+    return unacked ? left : undefined;
   }
 
   /** Moves a partition back to its first open message at or after an offset, if there is one. */
@@ -184,6 +217,7 @@ export abstract class Acking extends Committing {
   /** Gives the open messages back, and returns the error for the first one of a partition. */
   protected failUnacked(p: Partition, why: readonly [string, string]): PulseError {
     const error = unfinishedError(p.place, p.firstOpen.offset, why);
+    this.streak.add();
     // The other partitions' open messages belong to running calls.
     this.giveBack(this.handlerLoop ? [p] : this.withOpen());
     return error;

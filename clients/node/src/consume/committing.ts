@@ -138,7 +138,7 @@ export abstract class Committing extends Reading {
     if (done >= p.gapStart && p.position.offset > done) return p.position;
     if (p.committed >= 0 || this.options.start !== 'latest') return undefined;
     // Without an offset, the next owner would start at a later "latest".
-    return p.collecting ? p.start : p.firstOpen;
+    return p.firstUnacked();
   }
 
   /** Commits a gap before it is reported, or an application that exits on errors never passes it. */
@@ -156,9 +156,7 @@ export abstract class Committing extends Reading {
 
   /** Makes a commit that the application has not asked for. */
   protected commitAcked(p: Partition, via = this.commits): Promise<void> {
-    return followRedirects(async () => {
-      if (!p.collecting) await this.sendCommit(p, p.firstOpen, via);
-    });
+    return followRedirects(() => this.sendCommit(p, p.firstUnacked(), via));
   }
 
   protected async sendCommit(p: Partition, position: Position, via = this.commits): Promise<void> {

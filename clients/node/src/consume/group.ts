@@ -17,7 +17,7 @@ import { warnOfFailedCommit, warnOfUnfinished } from './group-warnings.js';
 import { HandlerLoop, type Source } from './handler-loop.js';
 import { batchHandler, type Handler, type HandlerContext, recordHandler } from './handlers.js';
 import { HandingOver } from './handover.js';
-import { at, type Partition } from './partition.js';
+import { at, type Partition, type Position } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 import { keyOf } from './reading.js';
 import { TransactionOffsets } from './transaction-offsets.js';
@@ -57,6 +57,7 @@ export class GroupConsumer extends HandingOver {
       rewinding: this.rewinding,
       lose: (p) => void this.lose(p),
       startCommitting: this.startCommitting.bind(this),
+      finished: this.streak.reset.bind(this.streak),
       awaitEarlierCalls: this.awaitEarlierCalls.bind(this),
       transactionEnded: () => {
         this.committedAt = performance.now();
@@ -121,9 +122,9 @@ export class GroupConsumer extends HandingOver {
    * call that has outlasted `pollInterval` may overlap with later calls.
    *
    * A message is finished when its handler has returned and its sends are stored. If the handler
-   * throws, or a send fails that it hasn't awaited, this waits for the other running calls and
-   * rejects with that error. The message is redelivered. Temporary errors of the consumer are
-   * logged, and don't end the loop.
+   * throws, or a send fails whose error it hasn't caught before it returned, this waits for the other
+   * running calls and rejects with that error. The message is redelivered. Temporary errors of the
+   * consumer and deleted topics are logged, and don't end the loop.
    */
   async handle(
     handler: (record: ConsumerRecord, context: HandlerContext) => unknown,
@@ -242,13 +243,14 @@ export class GroupConsumer extends HandingOver {
     await Promise.all(commits);
     if (blocked) throw blockedError(blocked);
     if (unconfirmed) throw unconfirmed;
-    if (left && !this.revoking.getStore()) throw unfinishedError(left, left.offset, advice.left);
+    if (left && !this.revoking.getStore())
+      throw unfinishedError(left.p.place, left.base, advice.left);
     if (covered && !this.owns(covered.p) && covered.p.committed < covered.next) throw movedError();
   }
 
   /** Returns the partitions of a closed consumer that have records to commit, or throws. */
   private toCommitAfterClose(): Partition[] {
-    const left = [...this.released.values()].filter((p) => p.awaitsCommit);
+    const left = [...this.released.values()].filter((p) => p.awaitsCommitOf(p.firstOpen));
     if (!left.length || !this.options.onRevoked) return left;
     throw new PulseError(
       'STALE_EPOCH',
@@ -269,7 +271,8 @@ export class GroupConsumer extends HandingOver {
       throw new PulseError('STALE_EPOCH', "the message's partition was reassigned");
     if (p.acks.blocked) throw blockedError(record);
     if (p.open.hasBelow(offset)) throw this.failUnacked(p, advice.commit);
-    if (offset >= p.position.offset) throw unfinishedError(record, offset, advice.rewind);
+    if (offset >= p.position.offset || p.hasReplaced(record))
+      throw unfinishedError(record, offset, advice.rewind);
     this.finish(p, offset, offset + 1n);
     this.committedAt = performance.now();
     if (!this.owns(p)) {
@@ -277,9 +280,10 @@ export class GroupConsumer extends HandingOver {
       if (!this.toCommitAfterClose().includes(p)) return;
     }
     // A handler may still be collecting the later messages.
-    const next = offset + 1n;
+    const next = at(offset + 1n, record.leaderEpoch);
+    const position = (): Position => (p.collected.positionFrom(next.offset) ? next : p.firstOpen);
     await Promise.all([
-      followRedirects(() => this.sendCommit(p, p.handledEnd > next ? at(next) : p.firstOpen)),
+      followRedirects(() => this.sendCommit(p, position())),
       this.commitImplied(this.toCommit().filter((other) => other !== p)),
     ]);
   }
@@ -315,8 +319,8 @@ export class GroupConsumer extends HandingOver {
     this.asked.notify();
     const given = moved.then(() => this.giveUp(this.all(), timeToClose(deadline)));
     await limited(timeToClose(deadline), (signal) => race(given, signal)).catch(ignore);
-    const uncommitted = [...this.released.values(), ...this.all()].filter(
-      (p) => p.awaitsCommit && !p.collecting,
+    const uncommitted = [...this.released.values(), ...this.all()].filter((p) =>
+      p.awaitsCommitOf(p.firstUnacked()),
     );
     warnOfFailedCommit(this.groupName, uncommitted);
     await this.member.close(deadline);

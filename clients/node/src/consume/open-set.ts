@@ -55,10 +55,13 @@ export class OpenSet {
 
   /** Returns copies of the ranges in [base, next). */
   within(base: bigint, next: bigint): OpenRange[] {
-    return this.ranges
-      .slice(this.search(base), this.search(next) + 1)
-      .filter((range) => range.base < next)
-      .map((range) => ({ ...from(range, base), next: range.next < next ? range.next : next }));
+    const copies: OpenRange[] = [];
+    for (let i = this.search(base), range; (range = this.ranges[i]) && range.base < next; i++) {
+      const copy = from(range, base);
+      if (copy.next > next) copy.next = next;
+      copies.push(copy);
+    }
+    return copies;
   }
 
   /** Inserts messages that the set doesn't have. The set takes ownership of the range. */
@@ -74,6 +77,22 @@ export class OpenSet {
       last.next = range.next;
     else if (index === ranges.length) ranges.push(range);
     else ranges.splice(index, 0, range);
+  }
+
+  /** Like `add`, but a set with `most` ranges extends its last one, across any gap. */
+  addBounded(range: OpenRange, most: number): void {
+    const last = this.ranges.at(-1);
+    if (last && this.ranges.length >= most && last.next <= range.base) last.next = range.next;
+    else this.add(range);
+  }
+
+  /** Like `remove`, but keeps the messages of other leader epochs, unless the epoch is unknown. */
+  removeOfEpoch(base: bigint, next: bigint, epoch: number | undefined): boolean {
+    if (!this.first) return false;
+    let removed = false;
+    for (const range of this.within(base, next))
+      if (range.epoch === (epoch ?? range.epoch)) removed = this.remove(range.base, range.next);
+    return removed;
   }
 
   /** Deletes the messages in [base, next), and returns whether there were any. */

@@ -3,6 +3,7 @@
 import type { PartitionError } from '../errors.js';
 import { Fifo, type Link } from '../fifo.js';
 import type { Place } from '../net/cluster.js';
+import type { ConsumerRecord } from '../records/record.js';
 import type { Recovery } from '../recovery.js';
 import { Backoff, Condition } from '../waiting.js';
 import { Acks } from './acks.js';
@@ -10,6 +11,12 @@ import { OpenSet } from './open-set.js';
 
 /** The most partitions in one request, which keeps it well below the frame limit. */
 export const itemsMax = 1024;
+
+/**
+ * Bounds the memory of a handler that never commits. Beyond it, a range also covers the gaps between
+ * records, so acks no longer release it, and the application has to commit.
+ */
+const collectedRangesMax = 1 << 14;
 
 /** An offset with the leader epoch of the record before it; -1 is unknown. */
 export interface Position {
@@ -37,7 +44,11 @@ export class Partition {
   gapStart = -1n; // there are no records from this offset to the position
   start = this.next; // where a group without a committed offset began
   committed = -1n;
-  handledEnd = -1n; // after the last record that a handler has finished in manual mode
+  /**
+   * The records whose handler has returned in manual mode without an ack. It may be collecting them
+   * for a later write, so only an ack or the application's own commit moves the offset past them.
+   */
+  readonly collected = new OpenSet();
   acks = new Acks();
   located = false; // its start is known, and in a group it is taken over
   fromEarliest = false; // it wants the earliest record, and has read none yet
@@ -73,14 +84,29 @@ export class Partition {
     return this.open.first !== undefined && !this.acks.aborted;
   }
 
-  /** Whether only an explicit commit may store its offset. A handler may be collecting records. */
-  get collecting(): boolean {
-    return this.handledEnd > this.committed;
+  /** Returns the position that the group may commit without a call by the application. */
+  firstUnacked(): Position {
+    const { firstOpen, collected } = this;
+    collected.remove(0n, this.committed);
+    const { first } = collected;
+    return first && first.base < firstOpen.offset ? at(first.base, first.before) : firstOpen;
   }
 
-  /** Whether a record is finished that no successful commit covers. */
-  get awaitsCommit(): boolean {
-    const { offset } = this.firstOpen;
+  /** Moves the open records in [base, next) to the collected ones. */
+  collect(base: bigint, next: bigint): void {
+    for (const range of this.open.within(base, next))
+      this.collected.addBounded(range, collectedRangesMax);
+    this.open.remove(base, next);
+  }
+
+  /** Returns whether a record was truncated, and its offset now belongs to another unacked one. */
+  hasReplaced({ offset, leaderEpoch }: ConsumerRecord): boolean {
+    const current = this.open.find(offset) ?? this.collected.find(offset);
+    return !!current && current.epoch !== (leaderEpoch ?? current.epoch);
+  }
+
+  /** Returns whether a commit of a position would cover a record that no commit covers yet. */
+  awaitsCommitOf({ offset }: Position): boolean {
     return this.hasUncommitted && offset > this.committed && offset > this.acks.floor;
   }
 
@@ -135,6 +161,7 @@ export class Partition {
   /** Sets the read position. The records from there on are no longer open. */
   continueAt(to: Position): void {
     this.open.removeFrom(to.offset);
+    this.collected.removeFrom(to.offset);
     this.acks.held.removeFrom(to.offset);
     for (const call of this.unconfirmed) {
       if (call.base >= to.offset) this.unconfirmed.delete(call);

@@ -9,6 +9,7 @@ import type { Cluster } from '../net/cluster.js';
 import type { Abortable, ConsumerOptions } from '../options.js';
 import { iterateUntil, Pipeable, pipeableLoop } from '../pipeable.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
+import { UnfinishedStreak } from '../unfinished.js';
 import { Condition, ignore, turnMax } from '../waiting.js';
 import { Acks } from './acks.js';
 import { Fetcher } from './fetcher.js';
@@ -35,6 +36,7 @@ export abstract class Reading extends Pipeable<ConsumerRecord> {
   protected turnEnds = performance.now();
   protected pollLimit: PollLimit | undefined; // only a group has a poll interval
   protected closed = false;
+  protected readonly streak = new UnfinishedStreak();
   protected readonly rewinding = new Set<Partition>(); // their transactions did not commit
 
   /** The partitions that may have open records, an offset to commit or a transaction. */
@@ -74,8 +76,11 @@ export abstract class Reading extends Pipeable<ConsumerRecord> {
   /** Opens consecutive records, before the position moves past them. */
   protected opened?(p: Partition, base: bigint, next: bigint, epoch: number): void;
 
-  /** Notes that a read returns a partition's records from one record up to its position. */
-  protected handedOut?(p: Partition, first: ConsumerRecord, by: 'poll' | 'loop'): void;
+  /** Notes that a loop returns the record before a partition's position. */
+  protected handedOut?(p: Partition, record: ConsumerRecord): void;
+
+  /** Notes that a poll returns the records before a partition's position. */
+  protected polled?(p: Partition, records: ConsumerRecord[]): void;
 
   /** Receives a loop's current record. `early` means that the application has exited the loop. */
   protected loopEnded?(record: ConsumerRecord | undefined, early: boolean): void;
@@ -137,7 +142,8 @@ export abstract class Reading extends Pipeable<ConsumerRecord> {
    */
   async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
     checkOptions.poll(options);
-    const { most, signal } = withDefaults(options, { most: pollRecordsMax });
+    const { signal } = options;
+    const { most } = withDefaults(options, { most: pollRecordsMax });
     this.checkRead?.();
     if (this.closed || signal?.aborted) return [];
     this.pollLimit?.next();
@@ -148,7 +154,7 @@ export abstract class Reading extends Pipeable<ConsumerRecord> {
       const p = this.inbox.current;
       if (!p) continue; // it was sought, paused or given up since
       const records = this.combine(p, count, count);
-      if (records[0]) this.handedOut?.(p, records[0], 'poll');
+      this.polled?.(p, records);
       this.pollLimit?.returned(records.length);
       for (const record of records) this.cluster.received(record, this.group);
       return records;
@@ -181,9 +187,9 @@ export abstract class Reading extends Pipeable<ConsumerRecord> {
   private take(): ConsumerRecord | undefined {
     const p = this.inbox.current;
     if (!p || performance.now() >= Math.min(this.turnEnds, this.sessionEnds)) return undefined;
-    const record = this.inbox.pop();
+    const record = this.streak.delaysRead ? undefined : this.inbox.pop();
     if (!record) return undefined;
-    this.handedOut?.(p, record, 'loop');
+    this.handedOut?.(p, record);
     this.cluster.received(record, this.group);
     return record;
   }
@@ -198,6 +204,11 @@ export abstract class Reading extends Pipeable<ConsumerRecord> {
     this.waiting++;
     try {
       while (!this.closed && !signal?.aborted) {
+        if (this.streak.delaysRead) {
+          await this.streak.wait(signal);
+          yielded = true;
+          continue;
+        }
         if (this.errors.length) throw this.errors.shift();
         if (this.failure) throw this.failure;
         this.checkOverdue?.();
@@ -301,6 +312,7 @@ export abstract class Reading extends Pipeable<ConsumerRecord> {
 
   protected stopReading(): void {
     this.closed = true;
+    this.streak.close();
     this.hold(this.partitions.values());
     this.fetcher.close();
     this.inbox.arrived.notify();

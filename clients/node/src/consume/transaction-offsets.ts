@@ -16,6 +16,8 @@ interface Host {
   rewinding: Set<Partition>;
   lose(p: Partition): void;
   startCommitting(): void;
+  /** Notes that a transaction has finished records. */
+  finished(): void;
   awaitEarlierCalls(p: Partition, offset: bigint, signal: AbortSignal): Promise<void>;
   /** Restarts the poll interval, and wakes a rebalance that is waiting. */
   transactionEnded(): void;
@@ -44,6 +46,8 @@ export class TransactionOffsets implements RecordOwner {
     if (offset < acks.floor) throw refusal('the consumer has already committed or skipped it');
     if (offset >= p.position.offset)
       throw refusal('the consumer has moved back, and will deliver the record again');
+    if (p.hasReplaced(record))
+      throw refusal('the log was truncated, and another record has replaced it');
     if (acks.open && acks.open.tx !== tx) {
       this.needRewind(p);
       throw refusal('another transaction is open on this partition; process its records in order');
@@ -73,7 +77,8 @@ export class TransactionOffsets implements RecordOwner {
     const skipped = staged.skipped ?? next.offset;
     if (skipped < position.offset) throw unfinishedError(p.place, skipped, advice.transaction);
     // This passes gaps and acked records.
-    if (next.offset > position.offset && p.handledEnd <= position.offset) staged.position = next;
+    if (next.offset > position.offset && !p.collected.positionFrom(position.offset))
+      staged.position = next;
   }
 
   /**
@@ -107,6 +112,7 @@ export class TransactionOffsets implements RecordOwner {
       this.needRewind(p);
     } else {
       acks.floor = position.offset;
+      this.host.finished();
       if (position.offset > p.committed) p.committed = position.offset;
       if (!p.open.first) acks.aborted = false; // a retry has finished the aborted records
       this.host.startCommitting();

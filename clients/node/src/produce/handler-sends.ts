@@ -36,7 +36,7 @@ export class Send {
     return this.delivery !== undefined;
   }
 
-  /** Whether the application has received the error. */
+  /** Whether the handler has received the error before it returned. */
   get received(): boolean {
     return this.caught !== undefined && this.caught.error === this.error;
   }
@@ -56,25 +56,21 @@ export class Send {
   /** Returns the promise for the application, which doesn't have to await it. */
   watch<T>(promise: Promise<T>): Promise<T> {
     let rejection: { error: unknown } | undefined;
-    let hasCallback = false;
-    let awaited = false;
-    let late = false;
-    // After the handler has returned, the awaiting promise may be a race that is already decided.
+    let hasCatch = false;
+    // An error that arrives after the handler has returned can't have changed its result.
     const check = (): void => {
-      if (rejection && (hasCallback || (awaited && !late))) this.caught = rejection;
+      if (rejection && hasCatch && !this.sends.returned) this.caught = rejection;
     };
-    promise.catch((e: unknown) => {
-      rejection = { error: e };
-      late = this.sends.returned;
+    const onError = (error: unknown): void => {
+      rejection = { error };
       check();
       if (this.delivery) return;
-      this.error = e;
+      this.error = error;
       this.sends.admitted();
       this.sends.ended(this);
-    });
-    return Watched.follow(promise, (forwarded) => {
-      if (forwarded) awaited = true;
-      else hasCallback = true;
+    };
+    return Watched.follow(promise, onError, () => {
+      hasCatch = true;
       check();
     });
   }
@@ -123,8 +119,7 @@ export class Sends {
    */
   whenEnded(callback: (failure: Send | undefined) => void): void {
     this.onEnd = () => {
-      if (this.failed.length) void this.firstUnreceived().then(callback);
-      else callback(undefined);
+      callback(this.firstUnreceived());
     };
     if (!this.pending) this.onEnd();
   }
@@ -136,15 +131,14 @@ export class Sends {
     });
   }
 
-  private async firstUnreceived(): Promise<Send | undefined> {
-    await setImmediate(); // an error may be on its way to the application
-    this.failed = this.failed.filter((send) => !send.received);
+  private firstUnreceived(): Send | undefined {
+    if (this.failed.length) this.failed = this.failed.filter((send) => !send.received);
     return this.failed[0];
   }
 
   /** Throws a producer's failures to a flush or close that the handler itself has called. */
   async report(producer: Unreported): Promise<void> {
-    if (this.failed.length) await setImmediate();
+    if (this.failed.length) await setImmediate(); // an error may be on its way to the handler
     const own = this.failed.filter((send) => send.unreported === producer && !send.received);
     this.failed = this.failed.filter((send) => send.unreported !== producer);
     if (own[0]) throw new SendsFailedError(own.length, own[0].topic, PulseError.from(own[0].error));

@@ -2,32 +2,47 @@
 
 import { ignore } from '../waiting.js';
 
-/** `forwarded` means that another promise gets the rejection. That one may already have settled. */
-type OnCatch = (forwarded: boolean) => void;
-
-/** Recognizes the `reject` function that `await` and `Promise.race` pass to `then`. */
-const isBuiltIn = (callback: (reason: unknown) => unknown): boolean =>
-  !callback.name && String(callback).endsWith('{ [native code] }');
-
 /** `await`, `catch` and `Promise.all` all call the `then` of a subclass. */
 export class Watched<T> extends Promise<T> {
-  #onCatch: OnCatch = ignore;
+  /** Plain promises are much cheaper to create. */
+  static override readonly [Symbol.species] = Promise;
 
-  /** Follows a promise. The caller takes care of a rejection that the application ignores. */
-  static follow<T>(promise: Promise<T>, onCatch: OnCatch): Promise<T> {
-    const watched = new Watched<T>((resolve, reject) => void promise.then(resolve, reject));
-    watched.catch(ignore);
+  #onCatch: () => void = ignore;
+
+  /** Follows a promise. `onError` takes care of a rejection that the application ignores. */
+  static follow<T>(
+    promise: Promise<T>,
+    onError: (error: unknown) => void,
+    onCatch: () => void,
+  ): Promise<T> {
+    const watched = new Watched<T>((resolve, reject) => {
+      promise.then(resolve, (error: unknown) => {
+        onError(error);
+        watched.#markHandled();
+        reject(error as Error);
+      });
+    });
     watched.#onCatch = onCatch;
     return watched;
+  }
+
+  #markHandled(): void {
+    void super.then(undefined, ignore);
   }
 
   override then<A = T, B = never>(
     onValue?: ((value: T) => A | PromiseLike<A>) | null,
     onError?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    const next = super.then(onValue, onError);
-    if (onError) this.#onCatch(isBuiltIn(onError));
-    else if (next instanceof Watched) next.#onCatch = this.#onCatch;
+    if (onError) {
+      this.#onCatch();
+      return super.then(onValue, onError);
+    }
+    // The rejection passes to the next promise of the chain.
+    const next = new Watched<A>(
+      (resolve, reject) => void super.then(onValue).then(resolve, reject),
+    );
+    next.#onCatch = this.#onCatch;
     return next;
   }
 }

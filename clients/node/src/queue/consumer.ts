@@ -16,7 +16,7 @@ import { GroupKind } from '../protocol/join-group.js';
 import { Settlement } from '../protocol/settle.js';
 import { calls } from '../protocol/tables.js';
 import { isError } from '../thrown.js';
-import { advice, unfinishedError } from '../unfinished.js';
+import { advice, unfinishedError, UnfinishedStreak } from '../unfinished.js';
 import { Condition, ignore, race, turnMax } from '../waiting.js';
 import { Leases } from './leases.js';
 import type { QueueMessage } from './message.js';
@@ -31,6 +31,7 @@ type Handler = (message: QueueMessage) => unknown;
 export class QueueConsumer extends Pipeable<QueueMessage> {
   private readonly leases: Leases;
   private readonly member: Member;
+  private readonly streak = new UnfinishedStreak();
   private failure: PulseError | undefined;
   private turnEnds = 0;
   private ending: Promise<void> | undefined;
@@ -69,6 +70,7 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
   async poll(options: Abortable = {}): Promise<QueueMessage | undefined> {
     checkOptions.pollJob(options);
     const { signal } = options;
+    if (this.streak.delaysRead) await this.streak.wait(signal);
     if (performance.now() > this.turnEnds) {
       await setImmediate(); // for outcomes and heartbeats, if the application never waits
       this.turnEnds = performance.now() + turnMax;
@@ -124,9 +126,11 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
         if (message.unfinished && !this.ending && !options.signal?.aborted) {
           const error = unfinishedError(message.record, message.record.offset, advice.job);
           reason = error.message;
+          this.streak.add();
           throw error;
         }
       } finally {
+        if (!message.unfinished) this.streak.reset();
         this.leases.running.delete(message);
         message.leave(this.report, reason);
       }
@@ -137,7 +141,7 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
    * Calls a handler for each job, up to `concurrency` at a time, until the consumer is closed or
    * the signal aborts. Unless the handler settles the job itself, the job is acked when the handler
    * has returned and its sends are stored. It is retried if the handler throws, or if a send fails
-   * that the handler hasn't awaited.
+   * whose error the handler hasn't caught before it returned.
    *
    * Temporary errors are logged, and don't end the loop. After an error that ends the worker, this
    * waits for the running handlers and rejects.
@@ -301,6 +305,7 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
   }
 
   private async end(deadline: number): Promise<void> {
+    this.streak.close();
     await this.leases.close(deadline);
     await this.member.close(deadline);
     this.cluster.users.delete(this);

@@ -54,9 +54,11 @@ export class QueueMessage {
   readonly #source: Source; // hidden from loggers, which would print the whole client
   #canceled: AbortController | undefined; // created only if the application uses the signal
   #tx: Reserver | undefined; // the open transaction that acknowledges it
+  #loss: string | undefined; // why its lease was lost
   #holding = false; // the broker holds it for a transaction, so renewals are expected to fail
   #passed = false; // its loop or handler moved on while the transaction was open
   #failure: string | undefined; // why its transaction failed; turns a handler's ack into a nack
+  #confirmedEnd: number; // of the last lease that the broker has granted
   #outcome: number | undefined;
   #confirmation: Promise<void> | undefined; // of the outcome that the application has called
 
@@ -72,9 +74,13 @@ export class QueueMessage {
     this.attempt = lease.attempt;
     this.last = lease.last ?? false;
     this.extendAt = this.arrivedAt + leaseMs / 2;
+    this.#confirmedEnd = this.arrivedAt + leaseMs;
   }
 
-  /** Aborts when the lease is lost, including at the timeout of a close. Stop the job then. */
+  /**
+   * Aborts when the lease is lost. That includes a lease that expires during an outage or after
+   * `handleTimeout`, and the timeout of a close. Stop the job then, because its outcome will fail.
+   */
   get signal(): AbortSignal {
     this.#canceled ??= new AbortController();
     if (this.lost) this.#canceled.abort();
@@ -178,11 +184,28 @@ export class QueueMessage {
       reason = this.#failure;
     }
     const what = { attempt: this.attempt, outcome, delayMs, reason: cut(reason) };
-    this.#source.settler.add(this.record.offset, what, done, outcome === Settlement.ack);
+    const { settler } = this.#source;
+    if (this.#loss !== undefined) setImmediate(done, new PulseError('LEASE_LOST', this.#loss));
+    else if (outcome === Settlement.extend)
+      settler.add(this.record.offset, what, this.confirming(delayMs, done));
+    else settler.add(this.record.offset, what, done, outcome === Settlement.ack);
     this.settled = outcome !== Settlement.extend;
     if (!this.settled) return;
     this.#outcome = outcome;
     this.#source.forget(this);
+  }
+
+  /** Returns a callback for an extension, which also notes the lease's new end. */
+  private confirming(ms: number, done: Done): Done {
+    return (error) => {
+      if (!error) this.#confirmedEnd = performance.now() + ms;
+      done(error);
+    };
+  }
+
+  /** @internal Returns whether the last confirmed lease has ended. A transaction's ack needs none. */
+  hasExpired(now: number): boolean {
+    return now >= this.#confirmedEnd && !this.#holding;
   }
 
   /** @internal When the lease ends, unless it is extended again. */
@@ -246,6 +269,7 @@ export class QueueMessage {
   lose(cause: string): void {
     const running = this.begun !== undefined && !this.settled && !this.lost;
     this.lost = true;
+    this.#loss ??= cause;
     this.#source.forget(this);
     if (running) this.#source.warnOfLoss(this, cause);
     this.#canceled?.abort();

@@ -206,6 +206,10 @@ export class LeasedPartition {
     const renewAll = now >= this.renewAllAt && ![...this.held].some(isRenewing);
     if (renewAll) this.renewAllAt = now + stoppedRenewal;
     for (const message of this.held) {
+      if (!this.attached && message.begun && message.hasExpired(now)) {
+        message.lose('the lease expired while the broker was unreachable');
+        continue;
+      }
       if (isRenewing(message) || (now < message.extendAt && !renewAll)) continue;
       if (!message.begun) message.settle(Settlement.release, ignore);
       else if (now - message.begun > handleTimeout) this.timeOut(message, now);

@@ -84,6 +84,7 @@ export class Batch {
     const r = new Cursor(decompress(attributes & 7, this.data.subarray(layout.records)));
     this.unpackedBytes = r.data.length;
     const records: ConsumerRecord[] = [];
+    const leaderEpoch = this.epoch;
     const skipped = Number(from - this.base);
     for (let left = this.data.readInt32BE(layout.count); left > 0; left--) {
       const end = r.varint() + r.at;
@@ -92,12 +93,11 @@ export class Batch {
       const delta = r.varint();
       const key = r.bytes();
       const value = r.bytes();
-      const headers: ConsumerRecord['headers'] = [];
-      for (let n = r.varint(); n > 0; n--) headers.push([r.bytes()?.toString() ?? '', r.bytes()]);
+      const headers = r.headers();
       if (r.at !== end) throw new Malformed('a record has the wrong length');
       const offset = this.base + BigInt(delta);
       if (delta >= skipped)
-        records.push({ topic, partition, offset, timestamp, key, value, headers });
+        records.push({ topic, partition, offset, leaderEpoch, timestamp, key, value, headers });
     }
     if (r.at !== r.data.length) throw new Malformed('a batch has bytes after its last record');
     return records;
@@ -106,6 +106,8 @@ export class Batch {
 
 class Cursor {
   at = 0;
+  /** The previous record's header names. Most records repeat them, and decoding one is slow. */
+  private readonly names: string[] = [];
 
   constructor(readonly data: Buffer) {}
 
@@ -122,5 +124,31 @@ class Cursor {
   bytes(): Buffer | null {
     const size = this.varint();
     return size < 0 ? null : this.data.subarray(this.at, (this.at += size));
+  }
+
+  headers(): ConsumerRecord['headers'] {
+    const count = Math.max(this.varint(), 0);
+    if (count > this.data.length - this.at) throw new Malformed('a record has the wrong length');
+    // A push would reserve space for 17 headers.
+    const headers = new Array<ConsumerRecord['headers'][number]>(count);
+    for (let i = 0; i < count; i++) headers[i] = [this.name(i), this.bytes()];
+    return headers;
+  }
+
+  private name(index: number): string {
+    const size = Math.max(this.varint(), 0);
+    const start = this.at;
+    this.at += size;
+    const previous = this.names[index];
+    if (previous?.length === size && this.hasAscii(previous, start)) return previous;
+    return (this.names[index] = this.data.toString('utf8', start, this.at));
+  }
+
+  private hasAscii(text: string, start: number): boolean {
+    for (let i = 0; i < text.length; i++) {
+      const code = text.charCodeAt(i);
+      if (code >= 0x80 || code !== this.data[start + i]) return false;
+    }
+    return true;
   }
 }

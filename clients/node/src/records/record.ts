@@ -56,6 +56,8 @@ export interface Result extends TopicPartition {
 /** A consumed message. Its buffers share the batch's memory; copy them for long-term use. */
 export interface ConsumerRecord extends TopicPartition {
   offset: bigint;
+  /** Tells this message from one that replaces it after the log is truncated. Acks compare it. */
+  leaderEpoch?: number;
   /** The message's time in Unix milliseconds. */
   timestamp: number;
   key: Buffer | null;
