@@ -69,6 +69,7 @@ const handlers: Record<string, [(producer: Producer) => unknown, object?]> = {
     (p) => Promise.race([p.send('out', large).catch(ignore), Promise.resolve()]),
     tooLarge,
   ],
+  'catches a send after finally': [(p) => p.send('out', large).finally(ignore).catch(ignore)],
   'awaits allSettled': [(p) => Promise.allSettled([p.send('out', large), p.send('out', 'v')])],
   'awaits a send only after it has returned': [
     (p) => {

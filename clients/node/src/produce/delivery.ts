@@ -23,7 +23,7 @@ export function warnOfFailedSend(topic: string, error: PulseError): void {
 interface Claimant {
   end(error: PulseError | undefined): void;
   /** Returns a promise that tracks whether the application receives the error. */
-  watch<T>(promise: Promise<T>): Promise<T>;
+  watch<T>(start: () => Promise<T>): Promise<T>;
 }
 
 /** The messages of a batch from `from` up to `to`, with the result of the first one. */
@@ -120,8 +120,8 @@ export class Delivery {
 
   /** Waits until the message is stored. A flush or close doesn't repeat an error from this call. */
   result(): Promise<Result> {
-    const result = this.outcome.get(this.index, true);
-    return this.claimant?.watch(result) ?? result;
+    const result = (): Promise<Result> => this.outcome.get(this.index, true);
+    return this.claimant?.watch(result) ?? result();
   }
 
   /** @internal */

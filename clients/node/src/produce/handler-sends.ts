@@ -22,8 +22,8 @@ export const outsideCall = <T>(work: () => T): T => current.run(new HandlerCall(
 /** One send of a call. The call reports its failure in place of a flush or close. */
 export class Send {
   error: unknown;
-  private delivery: Delivery | undefined;
-  private caught: { error: unknown } | undefined; // differs from the error if a signal has ended the wait
+  accepted = false; // the producer has buffered the message
+  received = false; // the handler has received the error before it returned
 
   constructor(
     private readonly sends: Sends,
@@ -31,19 +31,9 @@ export class Send {
     readonly unreported: Unreported,
   ) {}
 
-  /** Whether the producer has buffered the message. */
-  get accepted(): boolean {
-    return this.delivery !== undefined;
-  }
-
-  /** Whether the handler has received the error before it returned. */
-  get received(): boolean {
-    return this.caught !== undefined && this.caught.error === this.error;
-  }
-
   /** Notes that the producer has buffered the message. */
   follow(delivery: Delivery): void {
-    this.delivery = delivery;
+    this.accepted = true;
     this.sends.admitted();
     delivery.claim(this);
   }
@@ -53,25 +43,22 @@ export class Send {
     this.sends.ended(error && this);
   }
 
-  /** Returns the promise for the application, which doesn't have to await it. */
-  watch<T>(promise: Promise<T>): Promise<T> {
-    let rejection: { error: unknown } | undefined;
-    let hasCatch = false;
-    // An error that arrives after the handler has returned can't have changed its result.
-    const check = (): void => {
-      if (rejection && hasCatch && !this.sends.returned) this.caught = rejection;
-    };
-    const onError = (error: unknown): void => {
-      rejection = { error };
-      check();
-      if (this.delivery) return;
+  /** Ends the send if the producer fails before it has buffered the message. */
+  awaitAdmission(admission: Promise<unknown>): void {
+    if (this.accepted) return;
+    admission.catch((error: unknown) => {
+      if (this.accepted) return;
       this.error = error;
       this.sends.admitted();
       this.sends.ended(this);
-    };
-    return Watched.follow(promise, onError, () => {
-      hasCatch = true;
-      check();
+    });
+  }
+
+  /** Returns the promise for the application, which doesn't have to await it. */
+  watch<T>(start: () => Promise<T>): Promise<T> {
+    return new Watched(start, (error) => {
+      // The error is another one if a signal has ended the wait.
+      if (error === this.error && !this.sends.returned) this.received = true;
     });
   }
 }

@@ -92,12 +92,20 @@ export class Producer {
     if (!this.queued && !this.shared.held) this.cluster.users.delete(this);
   }
 
-  /** Sends a message and waits until it is stored. Use `submit` to send without waiting. */
+  /**
+   * Sends a message and waits until it is stored. Use `submit` to send without waiting.
+   *
+   * In a handler, a failed send fails the call, unless the handler catches the error before it
+   * returns. Limit the wait with `signal`, because `Promise.race` can hide a failure that arrives
+   * while the handler is still running.
+   */
   send(topic: string, value: Data, options: SendOptions = {}): Promise<Result> {
     const send = runningCall()?.beginSend(topic, this.shared.unreported);
     const accepted = this.accept(topic, value, options, send);
-    const result = accepted.then((delivery) => delivery.resultUntil(options.signal));
-    return send ? send.watch(result) : result;
+    const result = (): Promise<Result> =>
+      accepted.then((delivery) => delivery.resultUntil(options.signal));
+    send?.awaitAdmission(accepted);
+    return send ? send.watch(result) : result();
   }
 
   /**
@@ -107,13 +115,16 @@ export class Producer {
   submit(topic: string, value: Data, options: SendOptions = {}): Promise<Delivery> {
     const send = runningCall()?.beginSend(topic, this.shared.unreported);
     const accepted = this.accept(topic, value, options, send);
-    return send && !send.accepted ? send.watch(accepted) : accepted;
+    send?.awaitAdmission(accepted);
+    return send && !send.accepted ? send.watch(() => accepted) : accepted;
   }
 
   /** @internal Fails a send whose value could not be serialized. */
   refuse(topic: string, error: Error): Promise<never> {
     const refused = Promise.reject(error);
-    return runningCall()?.beginSend(topic, this.shared.unreported).watch(refused) ?? refused;
+    const send = runningCall()?.beginSend(topic, this.shared.unreported);
+    send?.awaitAdmission(refused);
+    return send?.watch(() => refused) ?? refused;
   }
 
   private async accept(

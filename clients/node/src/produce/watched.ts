@@ -1,48 +1,37 @@
-/** A promise that reports whether the application handles its rejection. */
+/** A promise that reports when the application receives its rejection. */
 
 import { ignore } from '../waiting.js';
 
-/** `await`, `catch` and `Promise.all` all call the `then` of a subclass. */
+/**
+ * Stands in for another promise, which it creates only if the application wants the result. `await`,
+ * `catch` and `Promise.all` all call the `then` of a subclass.
+ */
 export class Watched<T> extends Promise<T> {
-  /** Plain promises are much cheaper to create. */
   static override readonly [Symbol.species] = Promise;
 
-  #onCatch: () => void = ignore;
+  readonly #start: () => Promise<T>;
+  readonly #onCaught: (error: unknown) => void;
+  #promise: Promise<T> | undefined;
 
-  /** Follows a promise. `onError` takes care of a rejection that the application ignores. */
-  static follow<T>(
-    promise: Promise<T>,
-    onError: (error: unknown) => void,
-    onCatch: () => void,
-  ): Promise<T> {
-    const watched = new Watched<T>((resolve, reject) => {
-      promise.then(resolve, (error: unknown) => {
-        onError(error);
-        watched.#markHandled();
-        reject(error as Error);
-      });
-    });
-    watched.#onCatch = onCatch;
-    return watched;
-  }
-
-  #markHandled(): void {
-    void super.then(undefined, ignore);
+  constructor(start: () => Promise<T>, onCaught: (error: unknown) => void) {
+    super(ignore);
+    this.#start = start;
+    this.#onCaught = onCaught;
   }
 
   override then<A = T, B = never>(
     onValue?: ((value: T) => A | PromiseLike<A>) | null,
     onError?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    if (onError) {
-      this.#onCatch();
-      return super.then(onValue, onError);
+    this.#promise ??= this.#start();
+    if (!onError) {
+      // The rejection passes to the next promise of the chain.
+      const next = this.#promise.then(onValue);
+      return new Watched(() => next, this.#onCaught);
     }
-    // The rejection passes to the next promise of the chain.
-    const next = new Watched<A>(
-      (resolve, reject) => void super.then(onValue).then(resolve, reject),
-    );
-    next.#onCatch = this.#onCatch;
-    return next;
+    return this.#promise.then(onValue, (error: unknown) => {
+      this.#onCaught(error);
+      return onError(error);
+    });
   }
 }
