@@ -95,6 +95,9 @@ export class Client {
    * If the function throws, the transaction aborts and the exception is rethrown. Any other abort
    * throws TRANSACTION_ABORTED with the reason as its `cause`. OUTCOME_UNKNOWN means that the
    * transaction may have committed, for example because the signal aborted during the commit.
+   *
+   * Call `send` for every message before the function's promise resolves. With
+   * `items.forEach(async ...)`, the transaction can commit without those messages.
    */
   transact<T>(
     work: (tx: Transaction) => T | Promise<T>,

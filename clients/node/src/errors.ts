@@ -10,7 +10,7 @@ export type Code =
   | 'UNKNOWN' // a code from a newer broker
   | 'UNREACHABLE'
   | 'DISCONNECTED' // the connection was lost; the request may have taken effect
-  | 'DELIVERY_TIMEOUT'
+  | 'DELIVERY_TIMEOUT' // the message may have been stored
   | 'BUFFER_FULL'
   | 'SENDS_FAILED' // see SendsFailedError
   | 'CLOSED'
@@ -98,7 +98,17 @@ export class SendsFailedError extends PulseError {
   }
 }
 
-/** A problem with one partition. After a loop throws it, you can start a new loop. */
+/**
+ * A problem with one partition. After a loop throws it, you can start a new loop.
+ *
+ * If `stopped` is true, what happens next depends on the cause:
+ * - After a `temporary` error, the partition is retried at least every 10 seconds.
+ * - If the offset is out of range or the next message is corrupt, the partition waits for `seek`.
+ * - If the topic was deleted, a group continues when it is recreated.
+ * - After any other error, a group consumer or worker leaves its group, and every poll throws.
+ *
+ * A consumer without a group waits for `seek` in the last two cases too.
+ */
 export class PartitionError extends PulseError {
   override name = 'PartitionError';
   readonly topic: string;

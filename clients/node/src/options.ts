@@ -54,14 +54,36 @@ export interface ConnectOptions extends Abortable {
   metadataAge?: number;
   /** node:tls options for mqs://: `ca` for trusted CAs, `cert` and `key` to authenticate. */
   tls?: ConnectionOptions;
-  /** A user name and password (`secret`) for SCRAM-SHA-256. */
+  /**
+   * A user name and password (`secret`) for SCRAM-SHA-256. If a password or a token string has been
+   * invalid for 30 seconds, as after a rotation, consumers and workers end with an UNAUTHENTICATED
+   * error whose `temporary` is false. Let the process exit, so that it restarts with the new one.
+   * They keep trying if the user is disabled, or if `secret` is a getter.
+   */
   credentials?: { user: string; secret: string };
-  /** A JSON Web Token, or a function that returns one for each new connection and renewal. */
+  /**
+   * A JSON Web Token, or a function that returns one for each new connection and renewal. The
+   * function should cache its token. Once `connect` has succeeded, consumers and workers keep
+   * trying if the function fails or its token is rejected.
+   */
   token?: string | (() => string | Promise<string>);
   /** Whether the token may be sent over mq:// to a host other than loopback. Default: false. */
   allowPlaintextToken?: boolean;
   interceptors?: Interceptor[];
-  /** Called with background failures, such as a failed ack that nobody awaits. */
+  /**
+   * Called with background failures, such as a job's error or a failed ack that nobody awaits. By
+   * default, it emits a process warning.
+   *
+   * Other events are always process warnings, with these codes:
+   * - PULSEMQ_STOPPED, PULSEMQ_RETRYING and PULSEMQ_RESUMED report a fault and its end.
+   * - PULSEMQ_LEFT_GROUP: a consumer has outlasted `pollInterval`, was removed, or lost its session.
+   * - PULSEMQ_LEASE_LOST: a running job has lost its lease, or a worker has closed before its acks
+   *   were confirmed.
+   * - PULSEMQ_UNCOMMITTED: a partition has moved before its messages were committed, or a close has
+   *   stopped waiting or could not commit.
+   * - PULSEMQ_HUNG_HANDLER: a partition is not read, because two of its calls have outlasted
+   *   `pollInterval` and are still running.
+   */
   onError?: (error: Error) => void;
 }
 
@@ -118,7 +140,10 @@ export interface ConsumerOptions {
 }
 
 export interface MemberOptions {
-  /** A regular expression (RE2). Topics whose entire name matches are also consumed. */
+  /**
+   * A regular expression (RE2). Topics whose entire name matches are also consumed, even if they
+   * are created later. The dead-letter topic of a matching topic is skipped.
+   */
   pattern?: string;
   /**
    * A name for static membership. A process that rejoins with the same name within the session
@@ -141,7 +166,8 @@ export interface GroupOptions extends ConsumerOptions, MemberOptions {
   pollInterval?: number;
   /**
    * The interval between commits. Default: 1 s. false selects manual mode, in which you can read
-   * more messages before you ack. Its acks are committed every second.
+   * more messages before you ack, and ack them in any order. Its acks are committed every second.
+   * A handler's return then causes no commit, so it can collect messages and ack or commit later.
    */
   commitInterval?: number | false;
   /**
@@ -154,7 +180,11 @@ export interface GroupOptions extends ConsumerOptions, MemberOptions {
    * throws, the consumer leaves its group, and its read or handler loop fails with that error.
    */
   onAssigned?: PartitionCallback;
-  /** Called with partitions that are being revoked, before their final commit. */
+  /**
+   * Called with partitions that are being revoked, before their final commit. A rebalance usually
+   * waits for your acks, for up to three quarters of `rebalanceTimeout`. In manual mode with this
+   * callback, it waits only until your next read, so write and ack the collected messages here.
+   */
   onRevoked?: PartitionCallback;
   /** Called with lost partitions, which other consumers may already own. */
   onLost?: PartitionCallback;

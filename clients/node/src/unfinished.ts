@@ -20,10 +20,6 @@ export const advice = {
     'Add consumer.ack(records) for the earlier messages, or use consumer.handleBatches()',
   ],
   left: ['before its loop exited', 'Add consumer.ack(record) before you exit the loop'],
-  sends: [
-    "because its handler's sends were not confirmed",
-    "To ignore a send's error, await the send in the handler and catch it",
-  ],
   rewind: [
     'before its partition moved back',
     'Discard the messages that you got before a seek, an abort or an UNFINISHED error',
@@ -52,29 +48,30 @@ export function unfinishedError(
 /** Slows down a loop that catches UNFINISHED and reads again without ever acking. */
 export class UnfinishedStreak {
   private count = 0; // the errors since a message was last finished
-  private resumesAt = 0;
+  private waitMs = 0; // what is left of the backoff
   private readonly backoff = new Backoff();
   private readonly closed = new Latch();
 
   /** Whether the next read has to call `wait` first. */
   get delaysRead(): boolean {
-    return this.resumesAt > 0;
+    return this.waitMs > 0;
   }
 
   add(): void {
-    if (++this.count > 1) this.resumesAt = performance.now() + this.backoff.next();
+    if (++this.count > 1) this.waitMs = this.backoff.next();
   }
 
   reset(): void {
-    this.count = this.resumesAt = 0;
+    this.count = this.waitMs = 0;
     this.backoff.reset();
   }
 
   /** Ends early, without throwing, when the signal aborts or the consumer closes. */
   async wait(signal: AbortSignal | undefined): Promise<void> {
-    const { closed, resumesAt } = this;
-    await closed.within(resumesAt - performance.now(), () => closed.isSet, signal).catch(ignore);
-    if (!signal?.aborted) this.resumesAt = 0;
+    const { closed, waitMs } = this;
+    const began = performance.now();
+    await closed.within(waitMs, () => closed.isSet, signal).catch(ignore);
+    this.waitMs -= performance.now() - began;
   }
 
   close(): void {

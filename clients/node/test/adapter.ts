@@ -30,6 +30,8 @@ type Fields = pulsemq.ConnectOptions &
     via?: string;
     to: string;
     observe?: 'true';
+    giveUpAfter?: number;
+    ack?: 'true';
     batches?: 'true';
     limit: number;
     count: number;
@@ -103,18 +105,27 @@ async function liveBytes(): Promise<number> {
   return heapUsed + arrayBuffers;
 }
 
-function steps<T>(source: AsyncIterable<T>): () => Promise<T> {
-  let loop = source[Symbol.asyncIterator]();
-  return async () => {
+/** Runs a `for await` loop one step at a time, and starts a new one when it has ended. */
+class Loop<T> {
+  private iterator: AsyncIterator<T> | undefined;
+
+  constructor(private readonly source: AsyncIterable<T>) {}
+
+  async next(): Promise<T> {
     try {
-      const step = await loop.next();
+      const step = await (this.iterator ??= this.source[Symbol.asyncIterator]()).next();
       if (step.done) throw new pulsemq.PulseError('CLOSED', 'the loop has ended');
       return step.value;
     } catch (e) {
-      loop = source[Symbol.asyncIterator]();
+      this.iterator = undefined;
       throw e;
     }
-  };
+  }
+
+  async leave(): Promise<void> {
+    await this.iterator?.return?.();
+    this.iterator = undefined;
+  }
 }
 
 function sendOptions(f: Fields): pulsemq.SendOptions {
@@ -192,7 +203,9 @@ function forwarding(f: Fields): (messages: { value: Buffer | null }[]) => Promis
   return async (messages) => {
     for (const { value } of messages) {
       const sent = via.send(f.to, value);
-      if (f.observe) await sent.catch(() => undefined);
+      if (!f.observe) continue;
+      const timeouts = f.giveUpAfter ? [setTimeout(f.giveUpAfter)] : [];
+      await Promise.race([sent, ...timeouts]).catch(() => undefined);
     }
   };
 }
@@ -257,10 +270,10 @@ function consumer(
       yield record;
     }
   }
-  const step = steps(decodes ? { [Symbol.asyncIterator]: decoding } : sdk);
+  const loop = new Loop(decodes ? { [Symbol.asyncIterator]: decoding } : sdk);
   const next = async (f: Fields): Promise<pulsemq.ConsumerRecord> => {
     acks?.beforeRead();
-    const record = await step();
+    const record = await loop.next();
     acks?.add(record, f);
     return record;
   };
@@ -268,6 +281,7 @@ function consumer(
   return {
     close: (f) => sdk.close(f.timeout),
     next: async (f) => show((last = await next(f))),
+    leave: () => loop.leave(),
     take: async (f) => {
       const tally = new Tally();
       for (let i = 0; i < f.count; i++) tally.add(await next(f));
@@ -325,7 +339,11 @@ function group(client: pulsemq.Client, f: Fields): Verbs {
     ...consumer(sdk, acks, Boolean(f.decode)),
     ...handlerLoop((f) => {
       const forward = forwarding(f);
-      return f.batches ? sdk.handleBatches(forward) : sdk.handle((record) => forward([record]));
+      const handle = async (records: pulsemq.ConsumerRecord[]): Promise<void> => {
+        await forward(records);
+        if (f.ack) sdk.ack(records);
+      };
+      return f.batches ? sdk.handleBatches(handle) : sdk.handle((record) => handle([record]));
     }),
     ack: (f) => {
       const records = String(f.offsets)
@@ -364,7 +382,7 @@ async function request(requester: pulsemq.Requester, f: Fields): Promise<object>
 }
 
 function queue(client: pulsemq.Client, sdk: pulsemq.QueueConsumer): Verbs {
-  const next = steps(sdk);
+  const loop = new Loop(sdk);
   let last: pulsemq.QueueMessage;
   let returned: pulsemq.QueueMessage | undefined; // to be acked before the next read
   return {
@@ -378,7 +396,7 @@ function queue(client: pulsemq.Client, sdk: pulsemq.QueueConsumer): Verbs {
     next: async (f) => {
       void returned?.ack();
       returned = undefined;
-      last = await next();
+      last = await loop.next();
       if (!f.hold) returned = last;
       return { ...show(last.record), attempt: last.attempt };
     },

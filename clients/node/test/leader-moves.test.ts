@@ -325,22 +325,3 @@ void test('a lease that expires while the broker is unreachable is lost', async 
   assert.match(log.join(), /lost its lease.*unreachable/);
   await assert.rejects(nodes.finish(job.ack()), { code: 'LEASE_LOST' });
 });
-
-void test("a worker's read backs off after a second UNFINISHED", async (t) => {
-  t.mock.method(Backoff.prototype, 'next', () => 300);
-  const nodes = await Nodes.start(t);
-  const worker = await startWorker(nodes);
-  const waited: boolean[] = [];
-  for (const acks of [false, false, true, false, false]) {
-    await nodes.run(30);
-    push(nodes);
-    nodes.resetLog();
-    const loop = worker.messages();
-    const { value: job } = await nodes.finish(loop.next());
-    waited.push(nodes.ms > 200);
-    if (!acks) await assert.rejects(loop.next(), { code: 'UNFINISHED' });
-    else void job?.ack();
-    await loop.return();
-  }
-  assert.deepEqual(waited, [false, false, true, false, false]);
-});

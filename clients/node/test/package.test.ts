@@ -44,11 +44,11 @@ void test('the package is installed and used', async (t) => {
     blocks.flatMap((block) => program(block)),
     [
       '0n two chairs',
+      'sent to anna',
+      'sent to anna in attempt 2',
       'booked 20 euros',
       'inserted /home',
       'counted /home',
-      'sent to anna',
-      'sent to anna in attempt 2',
       'billed two chairs',
     ],
   );

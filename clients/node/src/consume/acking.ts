@@ -229,12 +229,10 @@ export abstract class Acking extends Committing {
     return this.asked.until(ended, signal);
   }
 
-  /** Waits for the sends of the calls that have returned. Returns the error if one has failed. */
-  protected async awaitReturnedCalls(): Promise<PulseError | undefined> {
-    const calls = this.toCommit().flatMap((p) => [...p.unconfirmed].map((call) => ({ p, call })));
-    for (const { p, call } of calls) await this.awaitEarlierCalls(p, call.next);
-    const failed = calls.find(({ p, call }) => p.firstOpen.offset < call.next);
-    return failed && unfinishedError(failed.p.place, failed.p.firstOpen.offset, advice.sends);
+  /** Waits for the sends of the calls that have returned so far. */
+  protected async awaitReturnedCalls(): Promise<void> {
+    const ends = this.toCommit().map((p) => ({ p, next: p.sending.last }));
+    for (const { p, next } of ends) if (next) await this.awaitEarlierCalls(p, next);
   }
 
   protected override stopReading(): void {

@@ -37,7 +37,11 @@ const blockedError = ({ topic, partition }: TopicPartition): PulseError =>
  *
  * A loop or `poll` throws UNFINISHED if you haven't acked the previous read, whose messages are then
  * redelivered. To ack later, set `commitInterval` to false. If a loop exits early, its current
- * message is redelivered unless you have acked it.
+ * message is redelivered unless you have acked it. After repeated UNFINISHED errors without an ack,
+ * reads back off for up to a second.
+ *
+ * To read only live messages, `seek` to the offsets from `admin.offsets(topic, 'latest')` in
+ * `onAssigned`.
  */
 export class GroupConsumer extends HandingOver {
   protected override readonly pollLimit: PollLimit;
@@ -137,8 +141,8 @@ export class GroupConsumer extends HandingOver {
 
   /**
    * Like `handle`, but each call gets the buffered messages of one partition, up to `batchSize`. By
-   * default, batches start with 100 messages and grow to at most 10 seconds of work. If the handler
-   * throws, its whole batch is redelivered.
+   * default, batches start with 100 messages and grow to 8,192 messages, about 1 MiB or 10 seconds of
+   * work. A batch never waits for more. If the handler throws, its whole batch is redelivered.
    */
   async handleBatches(
     handler: (records: ConsumerRecord[], context: HandlerContext) => unknown,
@@ -217,13 +221,16 @@ export class GroupConsumer extends HandingOver {
    * waits until the commit is durable. In a handler or in `onRevoked`, it acks nothing. In a stream,
    * the last read is not the sink's message, so use `ack` or `commitRecord` there.
    *
+   * While a handler runs, it first waits for the sends of the calls that have returned.
+   *
    * It throws UNFINISHED if a message of an earlier read or of an exited loop is not acked, and
    * INVALID_TRANSACTION_STATE if a transaction on a partition's records is open or has just failed.
-   * It also works after a close, but throws STALE_EPOCH if another member has taken over.
+   * It also works after a close, but throws STALE_EPOCH if another member has taken over, or if
+   * `onRevoked` is set. After STALE_EPOCH or a `temporary` error, you can keep polling.
    */
   async commit(): Promise<void> {
     const left = this.giveBackLeft();
-    const unconfirmed = this.handlerLoop?.hasSends ? await this.awaitReturnedCalls() : undefined;
+    if (this.handlerLoop?.hasSends) await this.awaitReturnedCalls();
     const last = this.lastRead;
     const unacked = this.handlerLoop
       ? undefined
@@ -242,7 +249,6 @@ export class GroupConsumer extends HandingOver {
     await Promise.allSettled(commits); // the healthy partitions finish before an error is thrown
     await Promise.all(commits);
     if (blocked) throw blockedError(blocked);
-    if (unconfirmed) throw unconfirmed;
     if (left && !this.revoking.getStore())
       throw unfinishedError(left.p.place, left.base, advice.left);
     if (covered && !this.owns(covered.p) && covered.p.committed < covered.next) throw movedError();

@@ -16,7 +16,7 @@ import { GroupKind } from '../protocol/join-group.js';
 import { Settlement } from '../protocol/settle.js';
 import { calls } from '../protocol/tables.js';
 import { isError } from '../thrown.js';
-import { advice, unfinishedError, UnfinishedStreak } from '../unfinished.js';
+import { advice, unfinishedError } from '../unfinished.js';
 import { Condition, ignore, race, turnMax } from '../waiting.js';
 import { Leases } from './leases.js';
 import type { QueueMessage } from './message.js';
@@ -31,7 +31,6 @@ type Handler = (message: QueueMessage) => unknown;
 export class QueueConsumer extends Pipeable<QueueMessage> {
   private readonly leases: Leases;
   private readonly member: Member;
-  private readonly streak = new UnfinishedStreak();
   private failure: PulseError | undefined;
   private turnEnds = 0;
   private ending: Promise<void> | undefined;
@@ -70,7 +69,6 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
   async poll(options: Abortable = {}): Promise<QueueMessage | undefined> {
     checkOptions.pollJob(options);
     const { signal } = options;
-    if (this.streak.delaysRead) await this.streak.wait(signal);
     if (performance.now() > this.turnEnds) {
       await setImmediate(); // for outcomes and heartbeats, if the application never waits
       this.turnEnds = performance.now() + turnMax;
@@ -126,11 +124,9 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
         if (message.unfinished && !this.ending && !options.signal?.aborted) {
           const error = unfinishedError(message.record, message.record.offset, advice.job);
           reason = error.message;
-          this.streak.add();
           throw error;
         }
       } finally {
-        if (!message.unfinished) this.streak.reset();
         this.leases.running.delete(message);
         message.leave(this.report, reason);
       }
@@ -142,6 +138,9 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
    * the signal aborts. Unless the handler settles the job itself, the job is acked when the handler
    * has returned and its sends are stored. It is retried if the handler throws, or if a send fails
    * whose error the handler hasn't caught before it returned.
+   *
+   * The broker gets up to 1 KiB of a failed job's error and stack trace, and `onError` gets the
+   * error. An UNDECODABLE job is retried every minute if there is no dead-letter topic.
    *
    * Temporary errors are logged, and don't end the loop. After an error that ends the worker, this
    * waits for the running handlers and rejects.
@@ -240,6 +239,8 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
    * Writes jobs to an object-mode stream, up to `concurrency` at a time, and acks each job when its
    * write has finished. If the stream fails or ends, its unfinished jobs are retried and this call
    * rejects. Otherwise it runs as long as `handle` does. It doesn't end the stream.
+   *
+   * The sink must await its sends before it calls a write's callback.
    */
   async writeTo(sink: Writable, options: Abortable = {}): Promise<void> {
     checkOptions.writeTo(options);
@@ -305,7 +306,6 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
   }
 
   private async end(deadline: number): Promise<void> {
-    this.streak.close();
     await this.leases.close(deadline);
     await this.member.close(deadline);
     this.cluster.users.delete(this);

@@ -141,6 +141,8 @@ export class Transaction {
    * Process each partition in order, with one transaction at a time. After an abort, the consumer
    * returns to its first unfinished messages when you ask for the next one. The transaction aborts
    * with the cause UNFINISHED if an earlier message of the partition is not acked.
+   *
+   * After an abort, discard the records that you still have. To skip one instead, `seek` past it.
    */
   ack(record: ConsumerRecord, consumer: GroupConsumer): Promise<void>;
   ack(item: QueueMessage | ConsumerRecord, consumer?: GroupConsumer): Promise<void> {
