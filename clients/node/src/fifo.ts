@@ -34,9 +34,21 @@ export class Fifo<T> {
     return head?.item;
   }
 
+  /** Returns the links of all items, oldest first. */
+  links(): Link<T>[] {
+    const links = [];
+    for (let link = this.head; link; link = link.next) links.push(link);
+    return links;
+  }
+
+  /** Returns whether an item is still in the queue. */
+  has(link: Link<T>): boolean {
+    return link.previous !== undefined || link === this.head;
+  }
+
   /** Removes an item if it is still in the queue. */
   remove(link: Link<T> | undefined): void {
-    if (!link || (!link.previous && link !== this.head)) return;
+    if (!link || !this.has(link)) return;
     if (link.previous) link.previous.next = link.next;
     else this.head = link.next;
     if (link.next) link.next.previous = link.previous;

@@ -220,7 +220,11 @@ void test('commit() covers the calls that have returned and wait for their sends
 
 void test('after a truncation, a waiting call covers only the records that remain', () => {
   const p = new Partition({ topic: 't', partition: 0 } as Place);
-  p.unconfirmed.add({ base: 0n, next: 4n }).add({ base: 4n, next: 6n });
+  p.unconfirmed.push({ base: 0n, next: 4n });
+  p.unconfirmed.push({ base: 4n, next: 6n });
   p.continueAt(at(2n));
-  assert.deepEqual([...p.unconfirmed], [{ base: 0n, next: 2n }]);
+  assert.deepEqual(
+    p.unconfirmed.links().map(({ item }) => item),
+    [{ base: 0n, next: 2n }],
+  );
 });

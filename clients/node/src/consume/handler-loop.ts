@@ -3,6 +3,7 @@
 import { setImmediate } from 'node:timers/promises';
 
 import { PartitionError, PulseError } from '../errors.js';
+import type { Link } from '../fifo.js';
 import { rejectGenerated } from '../known-options.js';
 import { topicGone } from '../net/cluster.js';
 import { HandlerCall, outsideCall, type Sends } from '../produce/handler-sends.js';
@@ -239,8 +240,7 @@ export class HandlerLoop {
     if (!p.sending.first) this.sending.add(p);
     const link = p.sending.push(next);
     this.sendingCalls++;
-    const call = { base, next };
-    if (p.moves === run.moves) p.unconfirmed.add(call);
+    const call = p.moves === run.moves ? p.unconfirmed.push({ base, next }) : undefined;
     sends.whenEnded((failure) => {
       if (!failure) this.confirm(run, call);
       else if (this.abandoned || !this.source.owns(p)) void sends.leaveToProducers();
@@ -253,9 +253,11 @@ export class HandlerLoop {
     });
   }
 
-  private confirm({ p, cancel }: Run, call: ReturnedCall): void {
-    if (p.unconfirmed.delete(call) && !cancel.signal.aborted && !this.abandoned)
-      this.source.finish(p, call.base, call.next);
+  private confirm({ p, cancel }: Run, call: Link<ReturnedCall> | undefined): void {
+    if (!call || !p.unconfirmed.has(call)) return;
+    p.unconfirmed.remove(call);
+    if (!cancel.signal.aborted && !this.abandoned)
+      this.source.finish(p, call.item.base, call.item.next);
   }
 
   private sizeRuns(count: number, ms: number): void {

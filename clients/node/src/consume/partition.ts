@@ -40,7 +40,7 @@ export class Partition {
   /** The end offset of each handler call that has returned and waits for its sends. */
   readonly sending = new Fifo<bigint>();
   /** The calls whose sends are pending or have failed, until their records are read again. */
-  readonly unconfirmed = new Set<ReturnedCall>();
+  readonly unconfirmed = new Fifo<ReturnedCall>();
   gapStart = -1n; // there are no records from this offset to the position
   start = this.next; // where a group without a committed offset began
   committed = -1n;
@@ -125,22 +125,22 @@ export class Partition {
 
   /** Continues at another position, and closes the open records without finishing them. */
   move(to: Position, fromEarliest = false): void {
-    this.noteSkipped();
-    this.open.clear();
-    this.unconfirmed.clear();
-    this.moveBack(to);
-    this.moves++;
+    for (const link of this.unconfirmed.links()) this.unconfirmed.remove(link);
+    this.seek(to);
     this.fromEarliest = fromEarliest;
   }
 
   /** Like `move`, but the earlier records of unconfirmed calls stay open. */
   seek(to: Position): void {
-    const calls = [...this.unconfirmed];
-    const kept = calls.flatMap(({ base, next }) => this.open.within(base, next));
-    this.move(to);
-    for (const call of calls) this.unconfirmed.add(call);
+    const kept = this.unconfirmed
+      .links()
+      .flatMap(({ item }) => this.open.within(item.base, item.next));
+    this.noteSkipped();
+    this.open.clear();
     for (const range of kept) this.open.add(range);
-    this.continueAt(to);
+    this.moveBack(to);
+    this.moves++;
+    this.fromEarliest = false;
   }
 
   /** Returns to a record. The open records before it stay open. */
@@ -163,8 +163,9 @@ export class Partition {
     this.open.removeFrom(to.offset);
     this.collected.removeFrom(to.offset);
     this.acks.held.removeFrom(to.offset);
-    for (const call of this.unconfirmed) {
-      if (call.base >= to.offset) this.unconfirmed.delete(call);
+    for (const link of this.unconfirmed.links()) {
+      const call = link.item;
+      if (call.base >= to.offset) this.unconfirmed.remove(link);
       else if (call.next > to.offset) call.next = to.offset;
     }
     this.position = to;
