@@ -40,8 +40,10 @@ void test('messages are complete', async (t) => {
   const options = { key: Buffer.of(254), headers: { kind: 'test' } };
   await Promise.all(values.map((value) => producer.send('events', value, options)));
   const consumed = [];
-  for await (const record of await client.consumer('events'))
+  for await (const record of await client.consumer('events')) {
+    delete record.leaderEpoch; // the HTTP API doesn't return it
     if (consumed.push(record) === values.length) break;
+  }
   await client.close();
   assert.deepEqual(await broker.messages('events'), consumed);
   await assert.rejects(broker.messages('absent'), /absent/);
