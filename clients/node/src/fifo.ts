@@ -41,6 +41,10 @@ export class Fifo<T> {
     return links;
   }
 
+  clear(): void {
+    while (this.head) this.remove(this.head);
+  }
+
   /** Returns whether an item is still in the queue. */
   has(link: Link<T>): boolean {
     return link.previous !== undefined || link === this.head;

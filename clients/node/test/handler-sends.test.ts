@@ -11,6 +11,7 @@ import { calls } from '../src/protocol/tables.js';
 import { ignore } from '../src/waiting.js';
 import { startBroker } from './broker.js';
 import { join } from './group.js';
+import { batchAt } from './simulation.js';
 import { commits } from './topic.js';
 
 const broker = await startBroker();
@@ -187,24 +188,61 @@ void test("a full producer's buffer limits the calls that wait for sends", async
   assert.deepEqual([count, commits(nodes)], [4, []]);
 });
 
-for (const fails of [true, false]) {
-  const outcome = fails ? 'fails' : 'succeeds';
-  void test(`a seek keeps an earlier call open until its send ${outcome}`, async () => {
-    const producer = client.producer();
-    const consumer = client.groupConsumer(`seek-${outcome}`, 'in');
-    const stop = new AbortController();
-    const handling = consumer.handle(({ offset }) => {
-      if (offset === 0n) return;
-      if (offset === 1n) return void producer.submit('out', fails ? large : 'v');
-      consumer.seek('in', 0, 3);
-      stop.abort();
-    }, stop);
-    await (fails ? assert.rejects(handling, tooLarge) : handling);
-    await consumer.close();
-    const [stored] = await client.admin.groupOffsets(`seek-${outcome}`);
-    assert.equal(stored?.committed, fails ? 1n : 3n);
-  });
+for (const [name, offsets] of Object.entries({ forward: [3], 'backward and forward': [0, 3] })) {
+  for (const fails of [true, false]) {
+    const outcome = fails ? 'fails' : 'succeeds';
+    void test(`a seek ${name} keeps an earlier call open until its send ${outcome}`, async () => {
+      const group = `seek-${offsets.length}-${outcome}`;
+      const producer = client.producer();
+      const consumer = client.groupConsumer(group, 'in');
+      const stop = new AbortController();
+      const handling = consumer.handle(({ offset }) => {
+        if (offset === 0n) return;
+        if (offset === 1n) return void producer.submit('out', fails ? large : 'v');
+        for (const to of offsets) consumer.seek('in', 0, to);
+        stop.abort();
+      }, stop);
+      await (fails ? assert.rejects(handling, tooLarge) : handling);
+      await consumer.close();
+      const [stored] = await client.admin.groupOffsets(group);
+      assert.equal(stored?.committed, fails ? 1n : 3n);
+    });
+  }
 }
+
+void test("a seek after a failed loop doesn't reopen the failed call's message", async () => {
+  const producer = client.producer();
+  await using consumer = client.groupConsumer('seek-after-loop', 'in');
+  const handling = consumer.handle(({ offset }) => {
+    if (offset === 1n) void producer.submit('out', large);
+    if (offset !== 2n) return;
+    consumer.pause('in', 0);
+    consumer.seek('in', 0, 0);
+  });
+  await assert.rejects(handling, tooLarge);
+  consumer.seek('in', 0, 3);
+  await consumer.commit();
+});
+
+void test('commit() waits for the calls that have returned after a seek backward', async (t) => {
+  const { nodes, topic, group } = await join(t, [3], { commitInterval: false });
+  const producer = nodes.client.producer({ linger: 200 });
+  const stop = new AbortController();
+  const seen: bigint[] = [];
+  const handling = group.handle(async ({ offset }) => {
+    const count = seen.push(offset);
+    if (count === 2 || count === 4) void producer.submit('t', 'v', { partition: 0 });
+    if (count === 3) group.seek('t', 0, 0);
+    if (count < 5) return;
+    await group.commit();
+    stop.abort();
+  }, stop);
+  await nodes.run(50);
+  if (seen.length === 3) topic.push(0, { batches: Buffer.concat([batchAt(0n), batchAt(1n)]) });
+  await nodes.finish(handling);
+  assert.deepEqual(seen, [0n, 1n, 2n, 0n, 1n]);
+  assert.equal(nodes.sent(calls.produce).length, 1, 'expected the commit to wait for the sends');
+});
 
 void test('commit() covers the calls that have returned and wait for their sends', async () => {
   const producer = client.producer();
@@ -220,11 +258,11 @@ void test('commit() covers the calls that have returned and wait for their sends
 
 void test('after a truncation, a waiting call covers only the records that remain', () => {
   const p = new Partition({ topic: 't', partition: 0 } as Place);
-  p.unconfirmed.push({ base: 0n, next: 4n });
-  p.unconfirmed.push({ base: 4n, next: 6n });
+  p.unconfirmed.push({ base: 0n, next: 4n, records: undefined });
+  p.unconfirmed.push({ base: 4n, next: 6n, records: undefined });
   p.continueAt(at(2n));
   assert.deepEqual(
-    p.unconfirmed.links().map(({ item }) => item),
-    [{ base: 0n, next: 2n }],
+    p.unconfirmed.links().map(({ item }) => item.next - item.base),
+    [2n, 0n],
   );
 });

@@ -231,8 +231,10 @@ export abstract class Acking extends Committing {
 
   /** Waits for the sends of the calls that have returned so far. */
   protected async awaitReturnedCalls(): Promise<void> {
-    const ends = this.toCommit().map((p) => ({ p, next: p.sending.last }));
-    for (const { p, next } of ends) if (next) await this.awaitEarlierCalls(p, next);
+    // Offsets can't identify the calls, because a seek backward repeats them.
+    const waits = this.toCommit().map(({ sending }) => ({ sending, calls: sending.links() }));
+    for (const { sending, calls } of waits)
+      for (const call of calls) if (sending.has(call)) await this.asked.until(() => !sending.has(call));
   }
 
   protected override stopReading(): void {

@@ -172,6 +172,7 @@ export class GroupConsumer extends HandingOver {
     } finally {
       this.handlerLoop = undefined;
       this.giveBack(this.withOpen()); // of abandoned calls, and of those whose sends have failed
+      for (const p of this.all()) p.unconfirmed.clear();
       this.turnEnds = performance.now(); // the poll interval starts now
     }
   }

@@ -240,7 +240,8 @@ export class HandlerLoop {
     if (!p.sending.first) this.sending.add(p);
     const link = p.sending.push(next);
     this.sendingCalls++;
-    const call = p.moves === run.moves ? p.unconfirmed.push({ base, next }) : undefined;
+    const call =
+      p.moves === run.moves ? p.unconfirmed.push({ base, next, records: undefined }) : undefined;
     sends.whenEnded((failure) => {
       if (!failure) this.confirm(run, call);
       else if (this.abandoned || !this.source.owns(p)) void sends.leaveToProducers();
@@ -256,8 +257,8 @@ export class HandlerLoop {
   private confirm({ p, cancel }: Run, call: Link<ReturnedCall> | undefined): void {
     if (!call || !p.unconfirmed.has(call)) return;
     p.unconfirmed.remove(call);
-    if (!cancel.signal.aborted && !this.abandoned)
-      this.source.finish(p, call.item.base, call.item.next);
+    const { base, next } = call.item;
+    if (base < next && !cancel.signal.aborted && !this.abandoned) this.source.finish(p, base, next);
   }
 
   private sizeRuns(count: number, ms: number): void {

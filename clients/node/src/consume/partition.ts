@@ -7,7 +7,7 @@ import type { ConsumerRecord } from '../records/record.js';
 import type { Recovery } from '../recovery.js';
 import { Backoff, Condition } from '../waiting.js';
 import { Acks } from './acks.js';
-import { OpenSet } from './open-set.js';
+import { type OpenRange, OpenSet } from './open-set.js';
 
 /** The most partitions in one request, which keeps it well below the frame limit. */
 export const itemsMax = 1024;
@@ -26,10 +26,12 @@ export interface Position {
 
 export const at = (offset: bigint, epoch = -1): Position => ({ offset, epoch });
 
-/** The records [base, next) of a handler call that has returned. */
+/** A handler call that has returned. It keeps the records [base, next) open. */
 export interface ReturnedCall {
   readonly base: bigint;
-  next: bigint;
+  next: bigint; // it shrinks if the partition moves back, because those records are read again
+  /** Its open records at the first seek. A later seek that skips them opens them again. */
+  records: OpenRange[] | undefined;
 }
 
 export class Partition {
@@ -39,7 +41,7 @@ export class Partition {
   moves = 0; // counts the moves that have discarded all open records
   /** The end offset of each handler call that has returned and waits for its sends. */
   readonly sending = new Fifo<bigint>();
-  /** The calls whose sends are pending or have failed, until their records are read again. */
+  /** The calls whose sends are pending or have failed, until their handler loop ends. */
   readonly unconfirmed = new Fifo<ReturnedCall>();
   gapStart = -1n; // there are no records from this offset to the position
   start = this.next; // where a group without a committed offset began
@@ -125,19 +127,24 @@ export class Partition {
 
   /** Continues at another position, and closes the open records without finishing them. */
   move(to: Position, fromEarliest = false): void {
-    for (const link of this.unconfirmed.links()) this.unconfirmed.remove(link);
+    this.unconfirmed.clear();
     this.seek(to);
     this.fromEarliest = fromEarliest;
   }
 
-  /** Like `move`, but the earlier records of unconfirmed calls stay open. */
+  /** Like `move`, but the records of unconfirmed calls are open if they are before the position. */
   seek(to: Position): void {
-    const kept = this.unconfirmed
-      .links()
-      .flatMap(({ item }) => this.open.within(item.base, item.next));
+    const calls = this.unconfirmed.links().map(({ item }) => item);
+    for (const call of calls) call.records ??= this.open.within(call.base, call.next);
     this.noteSkipped();
     this.open.clear();
-    for (const range of kept) this.open.add(range);
+    for (const call of calls) {
+      for (const range of call.records ?? []) {
+        this.open.remove(range.base, range.next); // after a seek backward, calls can share records
+        this.open.add({ ...range });
+        call.next = range.next;
+      }
+    }
     this.moveBack(to);
     this.moves++;
     this.fromEarliest = false;
@@ -163,11 +170,8 @@ export class Partition {
     this.open.removeFrom(to.offset);
     this.collected.removeFrom(to.offset);
     this.acks.held.removeFrom(to.offset);
-    for (const link of this.unconfirmed.links()) {
-      const call = link.item;
-      if (call.base >= to.offset) this.unconfirmed.remove(link);
-      else if (call.next > to.offset) call.next = to.offset;
-    }
+    for (const { item: call } of this.unconfirmed.links())
+      if (call.next > to.offset) call.next = to.offset > call.base ? to.offset : call.base;
     this.position = to;
     this.gapStart = to.offset;
   }
