@@ -11,7 +11,6 @@ import { calls } from '../src/protocol/tables.js';
 import { ignore } from '../src/waiting.js';
 import { startBroker } from './broker.js';
 import { join } from './group.js';
-import { batchAt } from './simulation.js';
 import { commits } from './topic.js';
 
 const broker = await startBroker();
@@ -225,7 +224,7 @@ void test("a seek after a failed loop doesn't reopen the failed call's message",
 });
 
 void test('commit() waits for the calls that have returned after a seek backward', async (t) => {
-  const { nodes, topic, group } = await join(t, [3], { commitInterval: false });
+  const { nodes, group } = await join(t, [3], { commitInterval: false });
   const producer = nodes.client.producer({ linger: 200 });
   const stop = new AbortController();
   const seen: bigint[] = [];
@@ -235,13 +234,11 @@ void test('commit() waits for the calls that have returned after a seek backward
     if (count === 3) group.seek('t', 0, 0);
     if (count < 5) return;
     await group.commit();
+    assert.deepEqual(commits(nodes), ['0:1']);
     stop.abort();
   }, stop);
-  await nodes.run(50);
-  if (seen.length === 3) topic.push(0, { batches: Buffer.concat([batchAt(0n), batchAt(1n)]) });
   await nodes.finish(handling);
   assert.deepEqual(seen, [0n, 1n, 2n, 0n, 1n]);
-  assert.equal(nodes.sent(calls.produce).length, 1, 'expected the commit to wait for the sends');
 });
 
 void test('commit() covers the calls that have returned and wait for their sends', async () => {

@@ -234,7 +234,8 @@ export abstract class Acking extends Committing {
     // Offsets can't identify the calls, because a seek backward repeats them.
     const waits = this.toCommit().map(({ sending }) => ({ sending, calls: sending.links() }));
     for (const { sending, calls } of waits)
-      for (const call of calls) if (sending.has(call)) await this.asked.until(() => !sending.has(call));
+      for (const call of calls)
+        if (sending.has(call)) await this.asked.until(() => !sending.has(call));
   }
 
   protected override stopReading(): void {
