@@ -263,12 +263,7 @@ export class Admin {
   }
 
   groups(): Promise<ListedGroup[]> {
-    return this.retry(() =>
-      this.listGroups().catch((e: unknown) => {
-        this.cluster.suspect('__groups');
-        throw e;
-      }),
-    );
+    return this.retry(() => this.listGroups());
   }
 
   private async listGroups(): Promise<ListedGroup[]> {
@@ -384,10 +379,7 @@ export class Admin {
     let newest: TopicList | undefined;
     return new Rotation(this.cluster).read(async (live) => {
       // A retry may get the topics from another broker. Either one may be cut off from the others.
-      const listed = await this.listTopics(
-        complete,
-        (newest && this.cluster.secondOpinion()) ?? live,
-      );
+      const listed = await this.listTopics(complete, live);
       if (!newest || listed.epoch >= newest.epoch) newest = listed;
       const { topics } = newest;
       const names = new Map(topics.map((t) => [t.topicId, t.name]));

@@ -8,7 +8,6 @@ import { PulseError } from './errors.js';
 import { checkOptions, rejectExtraTopic } from './known-options.js';
 import { parseBrokers } from './net/address.js';
 import { Cluster } from './net/cluster.js';
-import { watchLeaders } from './net/failover.js';
 import { tokenFailure, tokenTimeout } from './net/login.js';
 import { rejectPlaintextToken } from './net/plaintext.js';
 import type {
@@ -179,6 +178,6 @@ export async function connect(brokers: string, options: ConnectOptions = {}): Pr
     cluster.dialer.close();
     throw blameToken ? new PulseError('UNREACHABLE', tokenTimeout(settings.timeout)) : e;
   }
-  void watchLeaders(cluster);
+  cluster.watches.start();
   return new Client(cluster);
 }

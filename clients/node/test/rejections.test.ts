@@ -51,6 +51,18 @@ for (const kind of ['consumer', 'groupConsumer', 'queueConsumer'] as const) {
   });
 }
 
+void test("a watch's rejected logins are rare, are not logged, and don't use up the 30 seconds", async (t) => {
+  const [nodes] = await start(t, 1, { token: 'old' });
+  const log = warnings(t);
+  nodes.cluster.watches.start();
+  rejectLogins(nodes, invalid);
+  nodes.resetLog();
+  nodes.stepMs = 50;
+  await nodes.run(40_000);
+  assert.deepEqual([nodes.sent(calls.auth).length, log], [4, []]);
+  await assert.rejects(nodes.finish(nodes.cluster.any()), { temporary: true });
+});
+
 void test('the error says that a user is disabled', async (t) => {
   const [nodes] = await start(t, 1, { token: 'valid', onError: ignore });
   warnings(t);

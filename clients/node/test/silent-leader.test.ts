@@ -1,131 +1,153 @@
-// The client keeps pace with the cluster's failure timeout. A backoff here lasts an hour.
+// The client learns of new leaders from its watches, in simulated time. A backoff lasts an hour.
 import assert from 'node:assert/strict';
+import net from 'node:net';
 import { mock, test, type TestContext } from 'node:test';
 
+import { PulseError } from '../src/errors.js';
 import { Connection } from '../src/net/connection.js';
-import { watchLeaders } from '../src/net/failover.js';
+import { Keepalive } from '../src/net/keepalive.js';
+import { TopicSelection } from '../src/protocol/metadata.js';
 import { calls, codes } from '../src/protocol/tables.js';
-import { Backoff, ignore } from '../src/waiting.js';
+import { Backoff } from '../src/waiting.js';
 import { Nodes } from './simulation.js';
+import { warnings } from './topic.js';
 
 mock.method(Backoff.prototype, 'next', () => 3_600_000);
 
-async function start(t: TestContext, timeout: number, leader = 1): Promise<Nodes> {
+/** The time from a failure to the new leader, in milliseconds. */
+const election = 360;
+
+async function start(t: TestContext, leader = 1, holdsWatches = true): Promise<Nodes> {
   const nodes = await Nodes.start(t);
-  nodes.failureTimeoutMs = timeout;
-  nodes.leaders = [leader];
+  Object.assign(nodes, { leaders: [leader], holdsWatches });
   await nodes.finish(nodes.cluster.topic('t'));
-  void watchLeaders(nodes.cluster);
-  await nodes.run(10);
+  nodes.cluster.watches.start();
+  await nodes.run(300);
   nodes.resetLog();
   return nodes;
 }
 
-function electNode2(nodes: Nodes, after: number): void {
+function electNode2(nodes: Nodes): void {
+  nodes.resetLog();
   setTimeout(() => {
-    nodes.leaders = [2];
-    nodes.epoch = 2;
-  }, after);
+    nodes.elect([2]);
+  }, election);
 }
 
-for (const timeout of [100, 300]) {
+const send = (nodes: Nodes, producer = nodes.client.producer()): Promise<unknown> =>
+  nodes.finish(producer.send('t', 'v', { partition: 0 }));
+
+function assertAtMost(nodes: Nodes, ms: number): void {
+  assert.ok(nodes.ms <= ms, `expected at most ${ms} ms, took ${nodes.ms} ms`);
+}
+
+for (const idle of [0, 700, 1100]) {
   for (const fault of ['silent', 'dialing', 'isolated']) {
-    void test(`a send leaves a ${fault} leader with a timeout of ${timeout} ms`, async (t) => {
+    void test(`a send leaves a ${fault} leader after ${idle} ms of idling`, async (t) => {
+      t.mock.method(Math, 'random', () => 0); // the second watch goes to node 2
       const leader = fault === 'dialing' ? 3 : 1;
-      const nodes = await start(t, timeout, leader);
+      const nodes = await start(t, leader);
       const producer = nodes.client.producer();
-      const send = (): Promise<unknown> => nodes.finish(producer.send('t', 'v', { partition: 0 }));
-      if (fault !== 'dialing') await send();
-      nodes.resetLog();
+      if (fault !== 'dialing') await send(nodes, producer);
+      await nodes.run(idle);
       if (fault === 'isolated')
         nodes.rejectOnNode1(calls.produce, { code: codes.NOT_LEADER.number, text: '' });
       else nodes.gone.add(leader);
-      electNode2(nodes, timeout + 60);
-      await send();
-      assert.ok(nodes.ms <= timeout + 100, `expected no more than 40 ms more, took ${nodes.ms} ms`);
+      electNode2(nodes);
+      await send(nodes, producer);
+      assertAtMost(nodes, election + 20);
     });
   }
 }
 
-for (const { survivor, connected } of [
-  { survivor: 2, connected: true },
-  { survivor: 3, connected: true },
-  { survivor: 3, connected: false },
-]) {
-  const verb = connected ? 'find' : 'connect to';
-  void test(`polls ${verb} node ${survivor} while the other two are silent`, async (t) => {
-    const nodes = await start(t, 300);
-    nodes.leaders = [1, 2, connected ? 3 : 2];
-    await nodes.finish(nodes.cluster.topic('t', true));
-    const producer = nodes.client.producer();
-    const send = (): Promise<unknown> =>
-      nodes.finish(
-        Promise.all([0, 1, 2].map((partition) => producer.send('t', 'v', { partition }))),
-      );
-    await send();
-    nodes.resetLog();
-    for (const node of [1, 2, 3]) if (node !== survivor) nodes.gone.add(node);
-    setTimeout(() => {
-      nodes.leaders = [survivor, survivor, survivor];
-      nodes.epoch = 2;
-    }, 360);
-    await send();
-    assert.ok(nodes.ms <= 450, `expected at most 450 ms, took ${nodes.ms} ms`);
-  });
-}
+void test('an idle producer has left a silent leader before its next send', async (t) => {
+  const nodes = await start(t);
+  nodes.gone.add(1);
+  electNode2(nodes);
+  await nodes.run(election + 20);
+  nodes.resetLog();
+  await send(nodes);
+  assertAtMost(nodes, 10);
+});
 
-for (const failing of [false, true]) {
-  const kind = failing ? 'failing' : 'healthy';
-  void test(`lookups of a ${kind} topic avoid a silent leader, which stays connected`, async (t) => {
-    const nodes = await start(t, 300);
-    const live = await nodes.finish(nodes.cluster.node('produce', 1));
-    const producer = nodes.client.producer();
-    await nodes.finish(producer.send('t', 'v', { partition: 0 }));
-    nodes.gone.add(1);
-    const send = producer.send('t', 'v', { partition: 0 });
-    await nodes.run(1000);
-    nodes.resetLog();
-    for (let i = 0; i < 20; i++) {
-      (await nodes.cluster.topic('t')).failing = failing;
-      await nodes.finish(nodes.cluster.topic('t', true));
-    }
-    assert.ok(nodes.ms <= 100, `expected at most 100 ms, took ${nodes.ms} ms`);
-    assert.equal(live.failure, undefined);
-    electNode2(nodes, 0);
-    await nodes.finish(send);
-  });
-}
+void test('a send fails over if the brokers ignore its watches', async (t) => {
+  const nodes = await start(t, 1, false);
+  const producer = nodes.client.producer();
+  await send(nodes, producer);
+  nodes.gone.add(1);
+  electNode2(nodes);
+  await send(nodes, producer);
+  assertAtMost(nodes, election + 2100);
+});
 
-for (const leader of [1, 2]) {
-  void test(`a slow broker keeps its connection while node ${leader} leads`, async (t) => {
-    const nodes = await start(t, 100, leader);
-    const live = await nodes.cluster.node('produce', 1);
-    live.listeners.set(1n, ignore); // it waits, and gets no response to its pings
-    await nodes.run(1000);
-    assert.equal(live.failure, undefined);
-    assert.ok(nodes.sent(calls.metadata).filter((s) => s.request.names.length).length <= 1);
-    live.heard = true;
-    nodes.resetLog();
-    await nodes.run(75);
-    assert.equal(nodes.requestCount, 0);
-  });
-}
-
-void test('idle connections are pinged, and waiting ones share the pings', async (t) => {
-  const nodes = await start(t, 300);
+void test('a lookup leaves a silent broker that leads nothing', async (t) => {
+  const nodes = await start(t, 2);
+  nodes.gone.add(1);
   nodes.stepMs = 5;
-  const tell = t.mock.method(Connection.prototype, 'tell', function (this: Connection) {
-    this.heard = true;
-    this.silentTicks = 0;
+  await nodes.finish(nodes.cluster.topic('t', true));
+  assertAtMost(nodes, 4000);
+});
+
+void test('a silent leader keeps its connection, and lookups avoid it', async (t) => {
+  const nodes = await start(t);
+  const live = await nodes.cluster.node('produce', 1);
+  nodes.gone.add(1);
+  nodes.elect([1]);
+  nodes.stepMs = 5;
+  for (const pause of [20, 5000]) {
+    await nodes.run(pause);
+    assert.notEqual((await nodes.cluster.any()).hello.nodeId, 1);
+  }
+  assert.equal(live.failure, undefined);
+});
+
+void test('a former leader that responds keeps its connections', async (t) => {
+  const nodes = await start(t);
+  const live = await nodes.finish(nodes.cluster.node('consume', 1));
+  nodes.elect([2]);
+  nodes.stepMs = 5;
+  await nodes.run(3000);
+  assert.equal(live.failure, undefined);
+});
+
+for (const [brokers, perSecond] of Object.entries({ waiting: 2, ignoring: 8, rejecting: 8 })) {
+  void test(`an idle client sends ${brokers} brokers few requests, and logs nothing`, async (t) => {
+    const nodes = await start(t, 1, brokers !== 'ignoring');
+    const log = warnings(t);
+    if (brokers === 'rejecting') nodes.refuse(calls.metadata, 'SHUTTING_DOWN');
+    nodes.stepMs = 10;
+    await nodes.run(10_000);
+    const count = nodes.sent(calls.metadata).length;
+    assert.ok(count > 0 && count <= 10 * perSecond, `expected few requests, got ${count}`);
+    assert.deepEqual(log, []);
   });
-  await nodes.run(2000);
-  assert.ok(tell.mock.callCount() >= 1, 'an idle client would not notice a silent broker');
-  tell.mock.resetCalls();
-  for (const role of ['consume', 'coordinate'] as const)
-    (await nodes.finish(nodes.cluster.node(role, 1))).listeners.set(1n, ignore);
-  await nodes.run(4500);
-  const pings = tell.mock.callCount();
-  tell.mock.restore();
-  assert.ok(pings >= 18 && pings <= 22, `expected about 20 pings, got ${pings}`);
-  assert.equal(nodes.sent(calls.metadata).length, 0);
+}
+
+void test('a client of a single broker does not watch', async (t) => {
+  const nodes = await Nodes.start(t);
+  for (const node of [2, 3]) nodes.cluster.brokers.delete(node);
+  nodes.cluster.watches.start();
+  nodes.resetLog();
+  await nodes.run(1000);
+  assert.equal(nodes.requestCount, 0);
+});
+
+void test("a watch keeps a node's last working address", async (t) => {
+  const nodes = await start(t);
+  const address = { host: 'localhost', port: 3 };
+  nodes.cluster.brokers.set(3, address);
+  await nodes.run(1100);
+  assert.equal(nodes.cluster.brokers.get(3), address);
+});
+
+void test('a watch does not delay a request that needs the whole window', (t) => {
+  const socket = new net.Socket();
+  const write = t.mock.method(socket, 'write', () => true);
+  // Until its handshake, a connection has a window of one request.
+  const live = new Connection(socket, 'peer', { keepalive: new Keepalive(0), requestTimeout: 1e6 });
+  const blank = { names: [], ids: [], cursor: new Uint8Array(), pageTopicsMax: 0 };
+  void live.ask(calls.metadata, { ...blank, selection: TopicSelection.ids, watchEpoch: 1n });
+  for (let i = 0; i < 2; i++) void live.ask(calls.initProducer, {});
+  live.end(new PulseError('CLOSED', ''));
+  assert.equal(write.mock.callCount(), 2, 'expected the watch and one request');
 });

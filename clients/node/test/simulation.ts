@@ -10,12 +10,13 @@ import { Cluster } from '../src/net/cluster.js';
 import { type Call, Connection } from '../src/net/connection.js';
 import type { Settings } from '../src/net/dialer.js';
 import { prepare } from '../src/produce/message.js';
+import type { MetadataRequest } from '../src/protocol/metadata.js';
 import type { Failure } from '../src/protocol/shared.js';
 import { calls } from '../src/protocol/tables.js';
 import { layout } from '../src/records/batch.js';
 import { Builder } from '../src/records/builder.js';
 import { codecFor } from '../src/records/codec.js';
-import { ignore, optional, race } from '../src/waiting.js';
+import { Condition, ignore, optional, race } from '../src/waiting.js';
 import { Reader, Writer } from '../src/wire.js';
 
 export const ok = { code: 0, text: '' };
@@ -34,20 +35,22 @@ export function batchAt(offset: bigint, valueBytes = 1, leaderEpoch = 1): Buffer
   return batch;
 }
 
+const nodeOf = (live: Connection): number => Number(String(Reflect.get(live, 'peer')).at(-1));
+
 interface Sent<Request> {
   ms: number;
   node: number;
   request: Request;
 }
 
-/** Returns a response, a PulseError, or undefined to never respond. */
+/** Returns a response or its promise, a PulseError, or undefined to never respond. */
 type Handler<Request> = (request: Request, node: number) => unknown;
 
 /** Three nodes that respond in 1 ms. Every topic has the partitions in leaders. */
 export class Nodes {
   leaders = Array<number>(128).fill(1);
   epoch = 1;
-  failureTimeoutMs = 0;
+  holdsWatches = true; // a 0.9 broker responds immediately, and lists no silent nodes
   stepMs = 1; // a test that waits for many seconds can make the clock coarser
   version = '0.10.0';
   readonly down = new Set<number>(); // these nodes refuse connections
@@ -56,6 +59,7 @@ export class Nodes {
   readonly timers = new Set<NodeJS.Timeout | undefined>(); // neither fired nor cleared
   readonly cluster: Cluster;
   readonly client: Client;
+  private readonly elected = new Condition();
   private now = 1000;
   private began = this.now;
   private log: (Sent<unknown> & { call: object })[] = [];
@@ -92,12 +96,17 @@ export class Nodes {
     }));
     this.on(calls.initProducer, () => ({ producerId: 1n, producerEpoch: 0 }));
     this.on(calls.produce, () => stored);
-    this.on(calls.metadata, ({ names }) => ({
+    this.on(calls.metadata, (request) =>
+      request.watchEpoch && this.holdsWatches ? this.watch(request) : this.metadata(request),
+    );
+  }
+
+  private metadata({ names, ids }: MetadataRequest): object {
+    return {
       metadataEpoch: BigInt(this.epoch),
-      failureTimeoutMs: this.failureTimeoutMs,
       cursor: new Uint8Array(),
       brokers: [1, 2, 3].map((nodeId) => ({ nodeId, host: '127.0.0.1', port: nodeId })),
-      topics: names.map((name) => {
+      topics: (ids.length ? [...this.cluster.topics.keys()] : names).map((name) => {
         const partitions = this.leaders.map((leader) => ({
           leader,
           leaderEpoch: this.epoch,
@@ -105,7 +114,20 @@ export class Nodes {
         }));
         return { error: ok, name, topicId, partitions };
       }),
-    }));
+    };
+  }
+
+  private async watch(request: MetadataRequest): Promise<object> {
+    const changed = (): boolean => this.epoch > Number(request.watchEpoch);
+    await this.elected.within(1000, changed);
+    return { ...this.metadata(request), sameLeaders: !changed(), silentNodes: [...this.gone] };
+  }
+
+  /** Changes the leaders, and responds to the waiting watches. */
+  elect(leaders: number[]): void {
+    this.leaders = leaders;
+    this.epoch++;
+    this.elected.notify();
   }
 
   private replaceClockAndNetwork(): void {
@@ -137,7 +159,10 @@ export class Nodes {
     replace(Connection.prototype, 'ask', function (this: Connection, call: object, request: never) {
       return optional(ask(this, call, request));
     });
-    replace(Connection.prototype, 'tell', ignore);
+    const { gone } = this;
+    replace(Connection.prototype, 'tell', function (this: Connection) {
+      if (!gone.has(nodeOf(this))) this.patience = Infinity;
+    });
     syncBuiltinESMExports();
     this.t.after(async () => {
       // Many tests end with sends that are pending or have failed on purpose.
@@ -149,19 +174,23 @@ export class Nodes {
   }
 
   private ask(live: Connection, call: object, request: never): Promise<unknown> {
-    const node = Number(String(Reflect.get(live, 'peer')).at(-1));
+    const node = nodeOf(live);
     const id = -++live.lastId;
     this.log.push({ ms: this.ms, node, call, request });
     const failure = this.down.has(node) ? new PulseError('DISCONNECTED', 'down') : live.failure;
     const response = failure ?? this.handlers.get(call)?.(request, node);
     return new Promise((resolve, reject) => {
       live.listeners.set(id, reject); // for the end of the connection
-      if (!response || this.gone.has(node)) return;
-      setTimeout(() => {
-        live.listeners.delete(id);
-        live.heard = true;
-        (response instanceof PulseError ? reject : resolve)(response);
-      }, 1);
+      const respond = (result: unknown): void => {
+        if (!result || this.gone.has(node)) return;
+        setTimeout(() => {
+          live.listeners.delete(id);
+          live.patience = Infinity;
+          (result instanceof PulseError ? reject : resolve)(result);
+        }, 1);
+      };
+      if (response instanceof Promise) response.then(respond, reject);
+      else respond(response);
     });
   }
 

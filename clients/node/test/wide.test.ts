@@ -7,7 +7,6 @@ import { Budget } from '../src/consume/budget.js';
 import type { Reading } from '../src/consume/reading.js';
 import { PulseError } from '../src/errors.js';
 import { Connection } from '../src/net/connection.js';
-import { probe } from '../src/net/failover.js';
 import { calls, codes } from '../src/protocol/tables.js';
 import { batchAt, type Nodes, ok, topicId } from './simulation.js';
 import { batchBytes, open, read, start, type Topic } from './topic.js';
@@ -186,27 +185,4 @@ void test('a pattern that starts at the latest message reads all of a new partit
     [5n, 0n],
   );
   assert.deepEqual(leased, [5n, 0n]);
-});
-
-void test("idle connections share a busy one's pings, and stall with it", async (t) => {
-  const [nodes] = await start(t, 1);
-  nodes.client.groupConsumer('g', 't');
-  await nodes.run(50);
-  const roles = ['consume', 'produce'] as const;
-  const open = await nodes.finish(Promise.all(roles.map((role) => nodes.cluster.node(role, 1))));
-  let responding = true;
-  const pings = open.map((live) =>
-    t.mock.method(live, 'tell', () => {
-      if (responding) live.silentTicks = 0;
-    }),
-  );
-  for (let tick = 0; tick < 12; tick++) probe(open);
-  assert.deepEqual(
-    pings.map(({ mock }) => mock.callCount()),
-    [4, 0],
-  );
-  responding = false;
-  for (let tick = 0; tick < 7; tick++) assert.equal(probe(open).size, 0);
-  assert.deepEqual([...probe(open)], [1]);
-  assert.equal(open[1]?.silentTicks, 8);
 });

@@ -21,8 +21,8 @@ import { ignore, Latch, retry, wakeups } from '../waiting.js';
 import { type Address, parseAddress, show } from './address.js';
 import type { Call, Connection } from './connection.js';
 import { Dialer, type Role, type Settings } from './dialer.js';
+import { LeaderWatches } from './leader-watch.js';
 import { tokenFailure } from './login.js';
-import { Silence } from './silence.js';
 
 /**
  * For this many milliseconds after a leader moves, metadata with a lower epoch is ignored as
@@ -36,6 +36,9 @@ const slowConnect = 10;
 /** A node's lost connections cause at most one metadata refresh in this many milliseconds. */
 const lostNodeRefresh = 1000;
 
+/** A broker holds a watch for up to this many milliseconds. */
+const watchWait = 1000;
+
 /** A partition. The id tells its topic from a namesake. */
 export interface Place extends TopicPartition {
   topicId: string;
@@ -43,7 +46,7 @@ export interface Place extends TopicPartition {
 
 export interface Topic extends MetadataTopic {
   freshUntil: number;
-  failing?: boolean; // a leader of it has failed since
+  epoch: bigint; // the metadata epoch at which it was read
   moves: (Latch | undefined)[]; // by partition, set when it next gets a new leader
   keepNewerUntil: number;
 }
@@ -86,7 +89,7 @@ export class Cluster {
   readonly unreported = new Unreported();
   limits!: Limits; // once a broker has answered
   readonly brokers = new Map<number, Address>();
-  readonly silence = new Silence();
+  readonly watches = new LeaderWatches(this);
   private readonly lookups = new Map<string, Promise<Topic>>();
   private readonly nextRefresh = new Map<number, number>(); // by lost node, the earliest time
   private readonly quietUntil = { STORAGE_ERROR: 0, UNREACHABLE: 0 }; // when to warn again
@@ -119,9 +122,10 @@ export class Cluster {
     )();
   }
 
-  /** Gives a connection to the broker that answers first. */
+  /** Returns an open connection, or else a new one to the broker that responds first. */
   async any(role: Role = 'produce', ...otherThan: number[]): Promise<Connection> {
-    const [live] = this.usable(role, otherThan);
+    const open = this.dialer.connections(role).filter((c) => !otherThan.includes(c.hello.nodeId));
+    const live = this.watches.choose(open);
     const addresses = [...this.brokers].flatMap(([node, at]) =>
       otherThan.includes(node) ? [] : at,
     );
@@ -133,14 +137,6 @@ export class Cluster {
       const reasons = errors.map((error) => error.message.replace('UNREACHABLE: ', '')).join('; ');
       throw errors.find((error) => !error.retriable) ?? new PulseError('UNREACHABLE', reasons, e);
     }
-  }
-
-  /** Returns the open connections. Those to silent brokers count only if there is no other. */
-  private usable(role: Role, otherThan: number[] = []): Connection[] {
-    const open = this.dialer.connections();
-    const others = this.dialer.connections(role).filter((c) => !otherThan.includes(c.hello.nodeId));
-    const responsive = others.filter((c) => !this.silence.isSilent(c.hello.nodeId, open));
-    return responsive.length ? responsive : others;
   }
 
   async node(role: Role, node: number): Promise<Connection> {
@@ -173,8 +169,7 @@ export class Cluster {
   }
 
   async metadata(request: Partial<MetadataRequest>, at?: Connection): Promise<MetadataResponse> {
-    const failing = request.names?.some((name) => this.topics.get(name)?.failing);
-    const live = at ?? (failing ? this.secondOpinion() : undefined) ?? (await this.any());
+    const live = at ?? (await this.any());
     try {
       return await this.askMetadata(request, live);
     } catch (e) {
@@ -189,36 +184,16 @@ export class Cluster {
     request: Partial<MetadataRequest>,
     live: Connection,
   ): Promise<MetadataResponse> {
-    const answer = await live.ask(calls.metadata, {
-      selection: TopicSelection.names,
-      names: [],
-      ids: [],
-      cursor: new Uint8Array(),
-      pageTopicsMax: 0,
-      ...request,
-    });
+    const blank = { names: [], ids: [], cursor: new Uint8Array(), pageTopicsMax: 0 };
+    const whole = { ...blank, selection: TopicSelection.names, ...request };
+    const answer = await live.ask(calls.metadata, whole, request.watchEpoch ? watchWait : 0);
     this.limits = live.hello.limits;
-    for (const { nodeId, host, port } of answer.brokers) this.brokers.set(nodeId, { host, port });
-    this.silence.learn(this.brokers.size > 1 ? answer.failureTimeoutMs : 0);
+    // A watch would otherwise undo the fallback to a node's last working address every second.
+    const brokers = answer.brokers.filter(
+      (b) => !request.watchEpoch || !this.brokers.has(b.nodeId),
+    );
+    for (const { nodeId, host, port } of brokers) this.brokers.set(nodeId, { host, port });
     return answer;
-  }
-
-  /**
-   * A broker that is cut off from the others would name a deposed leader for ever. So all are
-   * connected to in the background, and one of those that have answered is drawn.
-   */
-  secondOpinion(): Connection | undefined {
-    for (const at of this.brokers.values()) this.dialer.connect('produce', at).catch(ignore);
-    const all = this.usable('produce');
-    return all[Math.floor(Math.random() * all.length)];
-  }
-
-  /** Marks a topic's metadata as stale because one of its leaders has failed. */
-  suspect(name: string): void {
-    const topic = this.topics.get(name);
-    if (!topic) return;
-    topic.freshUntil = 0;
-    topic.failing = true;
   }
 
   /** Asks a broker for a topic, unless it is known and not old. Callers share the request. */
@@ -233,15 +208,16 @@ export class Cluster {
   private async lookUp(name: string): Promise<Topic> {
     const answer = await this.metadata({ names: [name] }).finally(() => this.lookups.delete(name));
     if (answer.topics[0]?.error.code) this.topics.delete(name);
-    return this.store(PulseError.check(answer.topics[0]));
+    return this.store(PulseError.check(answer.topics[0]), answer.metadataEpoch);
   }
 
-  store(found: MetadataTopic): Topic {
+  store(found: MetadataTopic, epoch: bigint): Topic {
     const old = this.topics.get(found.name);
     const now = performance.now();
     const freshUntil = now + this.settings.metadataAge;
-    const topic: Topic = { ...found, freshUntil, moves: [], keepNewerUntil: 0 };
+    const topic: Topic = { ...found, epoch, freshUntil, moves: [], keepNewerUntil: 0 };
     this.topics.set(topic.name, topic);
+    this.watches.stored(epoch);
     if (old?.topicId !== topic.topicId) return topic;
     topic.moves = old.moves;
     topic.keepNewerUntil = old.keepNewerUntil;
@@ -250,7 +226,6 @@ export class Cluster {
       if (p.leaderEpoch < before.leaderEpoch) {
         if (now < old.keepNewerUntil) topic.partitions[i] = before;
       } else if (p.leader && (p.leaderEpoch > before.leaderEpoch || !before.leader)) {
-        if (p.leader !== before.leader) this.silence.demote(before.leader);
         this.leaderMoved(topic, i, p.leader);
       }
     }
@@ -258,7 +233,7 @@ export class Cluster {
   }
 
   /** Returns the known topics of which a broker leads a partition. */
-  ledBy(node: number): string[] {
+  private ledBy(node: number): string[] {
     const led = [...this.topics.values()].filter((t) =>
       t.partitions.some((p) => p.leader === node),
     );
@@ -291,7 +266,7 @@ export class Cluster {
   /** Asks another node for a topic. A shared lookup might be waiting for the lost one. */
   private async refreshElsewhere(name: string, node: number): Promise<void> {
     const answer = await this.askMetadata({ names: [name] }, await this.any('produce', node));
-    this.store(PulseError.check(answer.topics[0]));
+    this.store(PulseError.check(answer.topics[0]), answer.metadataEpoch);
   }
 
   /** Does something with a partition's leader, once, and learns from what fails. */
@@ -329,9 +304,6 @@ export class Cluster {
     if (!address || this.brokers.size < 2 || this.dialer.isConnected(role, address))
       return this.node(role, node);
     const timer = setTimeout(() => void this.topic(topic.name, true).catch(ignore), slowConnect);
-    const overdue = setTimeout(() => {
-      this.silence.suspect(node);
-    }, this.silence.timeout);
     const done = new AbortController();
     const moved = async (): Promise<never> => {
       await nextMove(topic, partition).wait(done.signal);
@@ -339,7 +311,6 @@ export class Cluster {
     };
     return Promise.race([this.node(role, node), moved()]).finally(() => {
       clearTimeout(timer);
-      clearTimeout(overdue);
       done.abort();
     });
   }
@@ -385,7 +356,6 @@ export class Cluster {
     if (known && hint?.nodeId && hint.leaderEpoch > known.leaderEpoch) {
       const address = parseAddress(hint.address);
       if (address) this.brokers.set(hint.nodeId, address);
-      if (known.leader !== hint.nodeId) this.silence.demote(known.leader);
       known.leader = hint.nodeId;
       known.leaderEpoch = hint.leaderEpoch;
       this.leaderMoved(topic, place.partition, hint.nodeId);
@@ -394,20 +364,15 @@ export class Cluster {
     e.redirected = e.retriable && !!known?.leader && known.leaderEpoch > epoch;
     if (e.redirected) return;
     topic.freshUntil = 0;
-    topic.failing = e.retriable;
     if (!known || !e.retriable) return;
     const moved = nextMove(topic, place.partition);
     wakeups.set(e, moved);
-    if (['NOT_LEADER', 'DISCONNECTED', 'UNREACHABLE'].includes(e.code))
-      this.silence.suspect(known.leader);
     if (this.brokers.size > 1) this.lookForNewLeader(place.topic, moved).catch(ignore);
   }
 
   private async lookForNewLeader(name: string, moved: Latch): Promise<void> {
     const topic = await this.topic(name);
-    if (moved.isSet) return;
-    topic.freshUntil = 0; // the next attempt has to look again
-    topic.failing = true;
+    if (!moved.isSet) topic.freshUntil = 0; // the next attempt has to look again
   }
 
   /** The topic whose partitions keep the groups. It is made with the first group. */

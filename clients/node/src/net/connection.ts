@@ -7,6 +7,7 @@ import { Fifo } from '../fifo.js';
 import { type CreditPush, readCreditPush } from '../protocol/credit.js';
 import type { FetchResponse } from '../protocol/fetch.js';
 import type { HelloResponse } from '../protocol/hello.js';
+import type { MetadataRequest } from '../protocol/metadata.js';
 import { readPingRequest } from '../protocol/ping.js';
 import { readFailure } from '../protocol/shared.js';
 import { calls, commands } from '../protocol/tables.js';
@@ -49,6 +50,7 @@ interface Pending {
   call: Call<never, unknown>;
   id: bigint;
   frame: Uint8Array;
+  isWatch: boolean; // it leaves the window once it is written, because the broker holds it
   timeout: number;
   waited: number; // since it was sent, or since a transfer last made progress
   trafficStart: number; // the connection's traffic when it was sent
@@ -67,13 +69,14 @@ export class Connection {
   awaitingToken = false;
   onEnd: (() => void) | undefined;
   lastId = 0n;
-  silentTicks = 0; // counted by watchLeaders
-  heard = true; // data has arrived since the last tick of Silence
+  /** The milliseconds that the broker has left to show that it is alive. */
+  patience = Infinity;
   /** Who takes the pushes of a subscription, and at last why the connection has ended. */
   readonly listeners = new Map<bigint, (push: Reader | PulseError) => void>();
   private readonly pending = new Map<bigint, Pending>();
   private readonly backlog = new Fifo<Pending>(); // waits for the window, in order
   private window: CreditPush = { windowBytes: 0n, windowRequests: 1 };
+  private unansweredRequests = 0;
   private unansweredBytes = 0;
   private requestBytesMax = frameBytesMax;
   private input: Buffer[] = [];
@@ -102,11 +105,6 @@ export class Connection {
     this.watcher = setInterval(() => {
       this.watch();
     }, times.keepalive.tick).unref();
-  }
-
-  /** Whether no request or subscription is waiting for the broker. */
-  get idle(): boolean {
-    return !this.pending.size && !this.listeners.size;
   }
 
   async greet(clientName: string): Promise<void> {
@@ -142,6 +140,8 @@ export class Connection {
         call,
         id,
         frame,
+        isWatch:
+          call.command === calls.metadata.command && !!(request as MetadataRequest).watchEpoch,
         timeout,
         waited: 0,
         trafficStart: 0,
@@ -163,13 +163,20 @@ export class Connection {
     for (let next; (next = this.backlog.first);) {
       const full = this.unansweredBytes + next.frame.length > this.window.windowBytes;
       // A request alone may be larger than the window.
-      if (this.pending.size && (full || this.pending.size >= this.window.windowRequests)) return;
+      const count = this.unansweredRequests;
+      if (count && (full || count >= this.window.windowRequests)) return;
       this.backlog.shift();
       this.pending.set(next.id, next);
       next.trafficStart = this.traffic;
-      this.unansweredBytes += next.frame.length;
+      this.countInWindow(next, 1);
       this.write(next.frame);
     }
+  }
+
+  private countInWindow({ isWatch, frame }: Pending, change: 1 | -1): void {
+    if (isWatch) return;
+    this.unansweredRequests += change;
+    this.unansweredBytes += change * frame.length;
   }
 
   /** Requests that are made together share one system call. */
@@ -184,8 +191,8 @@ export class Connection {
   }
 
   private read(data: Buffer): void {
-    this.silence = this.silentTicks = 0;
-    this.heard = true;
+    this.silence = 0;
+    this.patience = Infinity;
     this.input.push(data);
     if ((this.missing -= data.length) > 0) return;
     let rest = this.input.length > 1 ? Buffer.concat(this.input) : data;
@@ -251,7 +258,7 @@ export class Connection {
 
   private finish(pending: Pending): Pending {
     this.pending.delete(pending.id);
-    this.unansweredBytes -= pending.frame.length;
+    this.countInWindow(pending, -1);
     this.traffic += pending.frame.length;
     return pending;
   }
@@ -265,11 +272,23 @@ export class Connection {
     if (this.silence >= 3 * keepalive) this.disconnect('no data received');
     if (this.silence >= keepalive) this.tell(calls.ping, { opaque: 0n });
     if (this.greeted) this.silence += tick;
+    if (this.patience <= 0) this.giveUp();
+    this.patience -= tick;
     for (const pending of this.pending.values()) {
       if (progress && this.traffic - pending.trafficStart < aheadBytesMax) pending.waited = 0;
       if (pending.waited > pending.timeout) this.disconnect('a request timed out');
       pending.waited += tick;
     }
+  }
+
+  giveUp(): void {
+    this.disconnect('the broker stopped responding');
+  }
+
+  /** Sends a PING, and ends the connection unless something arrives in time. */
+  giveUpUnlessHeard(ms: number): void {
+    this.patience = Math.min(this.patience, ms);
+    this.tell(calls.ping, { opaque: 0n });
   }
 
   private disconnect(cause: unknown): void {

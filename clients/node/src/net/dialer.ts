@@ -32,6 +32,7 @@ interface Link {
   live?: Connection;
   ready?: boolean; // live has shaken hands
   down?: boolean; // the last finished attempt failed
+  background?: boolean; // only a watch has asked for the last attempt
   rejection?: PulseError | undefined; // live reached the wrong node
   attempt?: Promise<Connection>; // the last one, which all callers share
 }
@@ -124,8 +125,11 @@ export class Dialer {
     live.end(new PulseError('DISCONNECTED', reason));
   }
 
-  /** Gives the connection. After a failure, and until its back-off is over, it throws that. */
-  async connect(role: Role, address: Address): Promise<Connection> {
+  /**
+   * Returns the connection. After a failure, it throws that error until the backoff is over. A
+   * rejected login in the background is not logged, and doesn't count against the credentials.
+   */
+  async connect(role: Role, address: Address, { background = false } = {}): Promise<Connection> {
     if (this.closed) throw this.closed;
     const key = linkKey(role, address);
     let link = this.links.get(key);
@@ -135,7 +139,9 @@ export class Dialer {
     }
     if (!link.attempt || (link.live?.failure && performance.now() >= link.retryAt)) {
       link.attempt = this.attempt(link, address);
+      link.background = true;
     }
+    link.background &&= background;
     if (link.rejection) throw link.rejection;
     return link.attempt;
   }
@@ -159,6 +165,7 @@ export class Dialer {
       link.down = true;
       live.end(error);
       if (error.code === 'UNAUTHENTICATED') {
+        if (link.background) throw error;
         if (this.answered.size) this.authentication.retrying(error);
         throw this.rejections.rejected(error);
       }
