@@ -10,7 +10,8 @@ import type { Place } from '../src/net/cluster.js';
 import { calls } from '../src/protocol/tables.js';
 import { ignore } from '../src/waiting.js';
 import { startBroker } from './broker.js';
-import { join } from './group.js';
+import { join, sleep } from './group.js';
+import { stored } from './simulation.js';
 import { commits } from './topic.js';
 
 const broker = await startBroker();
@@ -203,8 +204,8 @@ for (const [name, offsets] of Object.entries({ forward: [3], 'backward and forwa
       }, stop);
       await (fails ? assert.rejects(handling, tooLarge) : handling);
       await consumer.close();
-      const [stored] = await client.admin.groupOffsets(group);
-      assert.equal(stored?.committed, fails ? 1n : 3n);
+      const [offset] = await client.admin.groupOffsets(group);
+      assert.equal(offset?.committed, fails ? 1n : 3n);
     });
   }
 }
@@ -225,7 +226,8 @@ void test("a seek after a failed loop doesn't reopen the failed call's message",
 
 void test('commit() waits for the calls that have returned after a seek backward', async (t) => {
   const { nodes, group } = await join(t, [3], { commitInterval: false });
-  const producer = nodes.client.producer({ linger: 200 });
+  nodes.on(calls.produce, () => sleep(200).then(() => stored));
+  const producer = nodes.client.producer();
   const stop = new AbortController();
   const seen: bigint[] = [];
   const handling = group.handle(async ({ offset }) => {
