@@ -22,8 +22,8 @@ internal sealed class HostedWorker(
 
     public override Task StartAsync(CancellationToken cancellationToken)
     {
-        var options = services.Options().Workers.GetValueOrDefault(group);
-        worker = services.Client().CreateQueueConsumer(group, [topic], options);
+        var options = services.Options().Workers.GetValueOrDefault(group) ?? new();
+        worker = services.Client().CreateQueueConsumer(group, [topic], options with { InBackground = true });
         if (worker is QueueConsumer real)
         {
             services.GetRequiredService<MqHealthCheck>().Watch(real);
@@ -56,15 +56,7 @@ internal sealed class HostedWorker(
     {
         try
         {
-            if (worker is QueueConsumer real)
-            {
-                await real.Handle(Handle, inBackground: true, stoppingToken).ConfigureAwait(false);
-            }
-            else
-            {
-                // The application has registered its own IMqClient.
-                await worker!.HandleAsync(Handle, stoppingToken).ConfigureAwait(false);
-            }
+            await worker!.HandleAsync(Handle, stoppingToken).ConfigureAwait(false);
         }
         catch (MqException e)
         {

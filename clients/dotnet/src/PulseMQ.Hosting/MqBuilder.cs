@@ -33,6 +33,11 @@ public sealed class MqBuilder
     /// shutdown, running jobs get the host's <c>ShutdownTimeout</c> minus 5 seconds, but at least
     /// half of it. Unfinished jobs are then released without counting an attempt.
     /// </summary>
+    /// <remarks>
+    /// The worker resumes by itself after a temporary error, and after a rejected password once it has
+    /// joined its group. If its error stops the host, as a wrong password at startup does, the process
+    /// exits with status 1.
+    /// </remarks>
     public MqBuilder AddWorker<T, THandler>(string topic, string? group = null)
         where THandler : class, IJobHandler<T>
     {

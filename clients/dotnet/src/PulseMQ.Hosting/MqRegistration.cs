@@ -69,13 +69,18 @@ public static partial class MqRegistration
 
     private static void Bind(MqOptions options, IConfigurationSection section)
     {
-        var linger = options.Producer.FixedLinger;
+        var (linger, keepalive) = (options.Producer.FixedLinger, options.Client.FixedKeepalive);
         section.Bind(options, binder => binder.ErrorOnUnknownConfiguration = true);
 
-        // The binder also writes back default values, which would turn off the adaptive linger.
+        // The binder also writes back default values, which would make the adaptive settings fixed.
         if (section["Producer:Linger"] is null)
         {
             options.Producer = options.Producer with { FixedLinger = linger };
+        }
+
+        if (section["Client:Keepalive"] is null)
+        {
+            options.Client = options.Client with { FixedKeepalive = keepalive };
         }
     }
 

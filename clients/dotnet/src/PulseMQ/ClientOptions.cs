@@ -24,9 +24,14 @@ public sealed record ClientOptions
 
     /// <summary>
     /// Gets how long a connection can be idle before the client pings the broker. The connection is
-    /// closed after three such intervals without a response. The default is 3 seconds.
+    /// closed after three such intervals without a response. The default is 3 seconds, or less if
+    /// a delivery or session timeout is short. A value that you set is never shortened.
     /// </summary>
-    public TimeSpan Keepalive { get; init; } = TimeSpan.FromSeconds(3);
+    public TimeSpan Keepalive
+    {
+        get => FixedKeepalive ?? TimeSpan.FromSeconds(3);
+        init => FixedKeepalive = value;
+    }
 
     /// <summary>
     /// Gets the TLS settings. Setting them enables TLS, even for an <c>mq://</c> address.
@@ -70,6 +75,9 @@ public sealed record ClientOptions
 
     /// <summary>How long a wrong password is a temporary error. Only tests set it.</summary>
     internal TimeSpan PasswordPatience { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>The keepalive that the application has set, if any.</summary>
+    internal TimeSpan? FixedKeepalive { get; init; }
 
     internal void Validate()
     {

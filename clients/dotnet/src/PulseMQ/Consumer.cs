@@ -8,9 +8,13 @@ public sealed class Consumer : IConsumer
 {
     private readonly Cluster cluster;
     private readonly Fetcher fetcher;
+
+    // The topics that are assigned as a whole, and how many partitions each is known to have.
+    private readonly Dictionary<string, int> followed = [];
+    private bool following;
     private bool closed;
 
-    // Makes polls fail after a wrong password has stopped the partitions, until they restart.
+    // The wrong password that has ended the consumer.
     private MqException? rejected;
 
     internal Consumer(Cluster cluster, ConsumerOptions options)
@@ -23,13 +27,28 @@ public sealed class Consumer : IConsumer
     /// <summary>Whether a wrong password only stops partitions, which the caller restarts.</summary>
     internal bool SurvivesOutdatedPassword { get; set; }
 
-    private Fetcher Open => closed ? throw MqException.Closed("consumer") : fetcher;
+    /// <summary>How often the consumer looks for new partitions. Only tests set it.</summary>
+    internal TimeSpan MetadataAge { get; set; } = TimeSpan.FromMinutes(1);
+
+    private Fetcher Open =>
+        closed ? throw MqException.Closed("consumer")
+        : rejected is not null ? throw new MqException("the consumer has ended", rejected)
+        : fetcher;
 
     /// <inheritdoc/>
     public async Task AssignAsync(string topic, Position from, CancellationToken cancel = default)
     {
         var all = await new Admin(cluster).GetPartitionsAsync(topic, cancel).ConfigureAwait(false);
         await Task.WhenAll(all.Select(p => AssignAsync(p, from, cancel))).ConfigureAwait(false);
+        lock (cluster.Loop.Gate)
+        {
+            followed[topic] = all.Length;
+            if (!following)
+            {
+                following = true;
+                cluster.Loop.Start(FollowTopics);
+            }
+        }
     }
 
     /// <inheritdoc/>
@@ -41,7 +60,6 @@ public sealed class Consumer : IConsumer
         {
             fetcher.Outages.ReportAgain(partition);
             Open.Add(new(partition, Guid.Empty, place));
-            rejected = null;
         }
     }
 
@@ -53,7 +71,6 @@ public sealed class Consumer : IConsumer
         lock (cluster.Loop.Gate)
         {
             Open.Seek(partition, place);
-            rejected = null;
         }
     }
 
@@ -62,6 +79,7 @@ public sealed class Consumer : IConsumer
     {
         lock (cluster.Loop.Gate)
         {
+            followed.Remove(partition.Topic);
             fetcher.Remove(partition);
         }
     }
@@ -125,19 +143,44 @@ public sealed class Consumer : IConsumer
 
     private bool Take(List<ConsumerRecord> records, int max)
     {
-        if (rejected is null || closed)
+        try
         {
-            try
+            return Open.Take(records, max);
+        }
+        catch (PartitionException e) when (e.PasswordOutdated && !SurvivesOutdatedPassword)
+        {
+            rejected = e;
+            fetcher.Close();
+            throw new MqException("the consumer has ended", e);
+        }
+    }
+
+    private async Task FollowTopics()
+    {
+        while (!closed && rejected is null)
+        {
+            await Task.WhenAll(followed.Keys.ToList().Select(AddNewPartitions).Append(Task.Delay(MetadataAge)));
+        }
+    }
+
+    private async Task AddNewPartitions(string topic)
+    {
+        try
+        {
+            var count = (await cluster.Metadata.Refresh(topic)).Leaders.Length;
+            while (followed.TryGetValue(topic, out var number) && number < count)
             {
-                return Open.Take(records, max);
-            }
-            catch (PartitionException e) when (e.PasswordOutdated && !SurvivesOutdatedPassword)
-            {
-                rejected = e;
-                fetcher.Changed.Pulse();
+                followed[topic]++;
+                if (!Open.Has(new(topic, number)))
+                {
+                    // All messages of a new partition are new, so it is read from its beginning.
+                    Open.Add(new(new(topic, number), Guid.Empty, Place.Unknown));
+                }
             }
         }
-
-        throw new MqException("cannot poll", rejected);
+        catch (MqException)
+        {
+            // The readers of the topic's other partitions report the error.
+        }
     }
 }

@@ -170,6 +170,9 @@ public sealed record QueueOptions
     /// </summary>
     public TimeSpan HandleTimeout { get; init; } = TimeSpan.FromHours(1);
 
+    /// <summary>Whether this is a hosted worker, which has no caller to get an error.</summary>
+    internal bool InBackground { get; init; }
+
     internal void Validate()
     {
         Require.Positive(Concurrency, nameof(Concurrency));

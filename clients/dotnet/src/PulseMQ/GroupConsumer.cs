@@ -153,18 +153,25 @@ public sealed class GroupConsumer : IGroupConsumer
     /// <inheritdoc/>
     public async Task CommitAsync(CancellationToken cancel = default)
     {
-        await handout.CheckOwnCall(cancel).ConfigureAwait(false);
+        lock (cluster.Loop.Gate)
+        {
+            // This comes first, so that it doesn't cover the calls that return while the commit waits.
+            handout.AckLastRead();
+        }
+
+        await handout.SendsEnded(cancel).ConfigureAwait(false);
         List<OwnedPartition> blocked;
         lock (cluster.Loop.Gate)
         {
-            handout.AckLastRead();
+            handout.CheckOwnCall();
             blocked = offsets.Active().FindAll(each => each.Staged is not null
                 || (each.NeedsRewind && !each.Open.IsEmpty));
         }
 
-        await CommitMarkedAsync(cancel).ConfigureAwait(false);
+        await cluster.Loop.Run(offsets.CommitAndWait, cancel).ConfigureAwait(false);
         lock (cluster.Loop.Gate)
         {
+            handout.CheckLoopExit();
             if (handout.LostUncommitted)
             {
                 throw new MqException(Code.StaleEpoch, "a partition was reassigned to another consumer");
@@ -180,8 +187,11 @@ public sealed class GroupConsumer : IGroupConsumer
     }
 
     /// <inheritdoc/>
-    public Task CommitMarkedAsync(CancellationToken cancel = default) =>
-        cluster.Loop.Run(offsets.CommitAndWait, cancel);
+    public async Task CommitMarkedAsync(CancellationToken cancel = default)
+    {
+        await handout.SendsEnded(cancel).ConfigureAwait(false);
+        await cluster.Loop.Run(offsets.CommitAndWait, cancel).ConfigureAwait(false);
+    }
 
     /// <inheritdoc/>
     public async Task SeekAsync(

@@ -166,6 +166,8 @@ public sealed class SendException : MqException
     /// </summary>
     public bool MaybeStored { get; }
 
+    internal SendException Copy() => (SendException)MemberwiseClone();
+
     private static string State(bool unsure) => unsure ? "may have been stored" : "was not stored";
 }
 

@@ -9,6 +9,11 @@ namespace PulseMQ;
 /// throws <see cref="SendException"/>. You can reuse the key and value arrays as soon as a call
 /// returns.
 /// </summary>
+/// <remarks>
+/// If the process exits before the client is disposed, producers get 5 seconds to flush, and report lost
+/// messages on standard error. For bulk loads, setting <c>ConcurrentGarbageCollection</c> to false in the
+/// project file can raise throughput, but full collections then pause the application for longer.
+/// </remarks>
 public sealed class Producer : IProducer
 {
     private readonly Cluster cluster;
@@ -43,25 +48,13 @@ public sealed class Producer : IProducer
         }
 
         // This method is not async, because the record must know which task its sender has.
-        var send = Prepare(record, out var body, cancel.CanBeCanceled);
+        var send = Prepare(record, out var body, cancel);
         lock (cluster.Loop.Gate)
         {
-            var taken = Add(send, body, cancel);
-            if (send.Record is not CancelableRecord cancelable)
-            {
-                return send.Record.Task;
-            }
-
-            var result = Wait(taken, cancelable.Task, cancel);
-            cancelable.Returned = result;
-            return result;
+            _ = Add(send, body, cancel);
         }
 
-        static async Task<SendResult> Wait(Task taken, Task<SendResult> stored, CancellationToken cancel)
-        {
-            await taken.ConfigureAwait(false);
-            return await stored.WaitAsync(cancel).ConfigureAwait(false);
-        }
+        return send.Record.Returned;
     }
 
     /// <inheritdoc/>
@@ -73,7 +66,7 @@ public sealed class Producer : IProducer
             await Canceled(record, cancel).ConfigureAwait(false);
         }
 
-        var send = Prepare(record, out var body);
+        var send = Prepare(record, out var body, CancellationToken.None);
         Task taken;
         lock (cluster.Loop.Gate)
         {
@@ -87,15 +80,14 @@ public sealed class Producer : IProducer
     /// <inheritdoc/>
     public bool TrySend(ProducerRecord record, [NotNullWhen(true)] out Task<SendResult>? result)
     {
-        var send = Prepare(record, out var body);
+        var send = Prepare(record, out var body, CancellationToken.None);
         lock (cluster.Loop.Gate)
         {
             result = buffer.TryAdd(send, body) ? send.Record.Task : null;
-        }
-
-        if (result is not null)
-        {
-            Call?.Add(send.Record, Task.CompletedTask);
+            if (result is not null)
+            {
+                Call?.Add(send.Record, Task.CompletedTask);
+            }
         }
 
         return result is not null;
@@ -144,7 +136,7 @@ public sealed class Producer : IProducer
         return Task.FromCanceled<SendResult>(cancel);
     }
 
-    private UnroutedRecord Prepare(ProducerRecord record, out RecordBody body, bool cancelable = false)
+    private UnroutedRecord Prepare(ProducerRecord record, out RecordBody body, CancellationToken cancel)
     {
         record = cluster.Options.OnSend?.Invoke(record) ?? record;
         if (record is { IsScheduled: true, Partition: null }
@@ -162,8 +154,8 @@ public sealed class Producer : IProducer
 
         var activity = Telemetry.Sending(ref record);
         body = new(record);
-        var pending = cancelable
-            ? new CancelableRecord(record, body.Size, activity)
+        var pending = cancel.CanBeCanceled
+            ? new CancelableRecord(record, body.Size, activity, cancel)
             : new PendingRecord(record, body.Size, activity);
         if (body.Size > BlockPool.BodyBytesMax)
         {

@@ -63,9 +63,33 @@ public sealed class QueueConsumer : IQueueConsumer
     }
 
     /// <inheritdoc/>
-    public Task HandleAsync(
-        Func<QueueMessage, CancellationToken, Task> handler, CancellationToken cancel = default) =>
-        Handle(handler, inBackground: false, cancel);
+    public async Task HandleAsync(
+        Func<QueueMessage, CancellationToken, Task> handler, CancellationToken cancel = default)
+    {
+        var parallel = new ParallelOptions
+        {
+            MaxDegreeOfParallelism = concurrency,
+            CancellationToken = cancel,
+        };
+        try
+        {
+            await Parallel.ForAsync(0, concurrency, parallel, (_, stop) => Work(handler, stop)).ConfigureAwait(false);
+        }
+        catch (MqException e)
+        {
+            // Without a handler, the worker would only keep jobs from the other workers.
+            lock (cluster.Loop.Gate)
+            {
+                member.Inbox.Status.Fail(e);
+            }
+
+            throw;
+        }
+        finally
+        {
+            await member.Inbox.SendsEnded().ConfigureAwait(false);
+        }
+    }
 
     /// <inheritdoc/>
     public Task HandleAsync<T>(
@@ -112,43 +136,7 @@ public sealed class QueueConsumer : IQueueConsumer
 
     internal MqException? CurrentFault() => member.CurrentFault();
 
-    /// <summary>Runs handlers. In the background, temporary errors are only logged.</summary>
-    internal async Task Handle(
-        Func<QueueMessage, CancellationToken, Task> handler,
-        bool inBackground,
-        CancellationToken cancel)
-    {
-        lock (cluster.Loop.Gate)
-        {
-            member.Inbox.Status.InBackground = inBackground;
-        }
-
-        var parallel = new ParallelOptions
-        {
-            MaxDegreeOfParallelism = concurrency,
-            CancellationToken = cancel,
-        };
-        try
-        {
-            await Parallel
-                .ForAsync(0, concurrency, parallel, (_, stop) => Work(handler, inBackground, stop))
-                .ConfigureAwait(false);
-        }
-        catch (MqException e) when (e.Temporary)
-        {
-            member.Inbox.Status.HandlerLoopEnded(e);
-            throw;
-        }
-        finally
-        {
-            await member.Inbox.SendsEnded().ConfigureAwait(false);
-        }
-    }
-
-    private async ValueTask Work(
-        Func<QueueMessage, CancellationToken, Task> handler,
-        bool inBackground,
-        CancellationToken stop)
+    private async ValueTask Work(Func<QueueMessage, CancellationToken, Task> handler, CancellationToken stop)
     {
         Polling.Poll<QueueMessage> poll = PollAsync;
         while (true)
@@ -167,7 +155,7 @@ public sealed class QueueConsumer : IQueueConsumer
             {
                 cluster.Loop.Warn($"group {Group} could not read some jobs", e);
             }
-            catch (MqException e) when (inBackground && member.Inbox.Status.Survives(e))
+            catch (MqException e) when (member.Inbox.Status.Survives(e))
             {
                 // The member has logged the error, and keeps trying.
             }
@@ -208,9 +196,9 @@ public sealed class QueueConsumer : IQueueConsumer
         try
         {
             // A job whose lease is lost is never acked, so that wait may end early.
-            if (await sends.Wait(message.LeaseLost) is { } error && message is { Outcome: null, Transaction: null })
+            await sends.Wait(message.LeaseLost);
+            if (message is { IsLost: false, Outcome: null, Transaction: null } && sends.TakeError() is { } error)
             {
-                sends.MarkReported();
                 await Fail(message, error, stop);
             }
             else

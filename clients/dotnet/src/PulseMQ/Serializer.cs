@@ -22,7 +22,7 @@ public interface ISerializer
 /// A serializer that uses System.Text.Json. By default, it writes camelCase names, reads names in
 /// any case or in snake_case, and ignores unknown fields. It rejects an object that has only
 /// unknown fields, unless all of the type's properties are optional. With your own options, only
-/// the rules of System.Text.Json apply.
+/// the rules of System.Text.Json apply. Mark a property <c>required</c> to reject messages that lack it.
 /// </summary>
 public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null) : ISerializer
 {

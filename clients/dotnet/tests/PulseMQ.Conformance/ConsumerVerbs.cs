@@ -173,7 +173,14 @@ internal static class ConsumerVerbs
             Task sent = ProducerVerbs.Producers[r["via"]!].SendAsync(new(r["to"]!, record.Value));
             if (r["observe"] == "true")
             {
-                await sent.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                try
+                {
+                    await sent;
+                }
+                catch (SendException)
+                {
+                    // The handler has received the error, and still succeeds.
+                }
             }
         }
     }

@@ -87,6 +87,74 @@ internal static class AckTests
         Assert.Equal(1, (await group.FirstAsync()).Offset);
     });
 
+    public static Task ACommitAfterABreakStoresTheAcksAndFailsOnce() => With(1, 3, async test =>
+    {
+        var group = test.Join(new() { CommitInterval = TimeSpan.FromHours(1) });
+        await BreakAt(1, ack: false);
+        await AssertUnfinished(group.CommitAsync());
+        Assert.Equal(1, await test.Committed());
+        await group.CommitAsync();
+        await BreakAt(1, ack: true);
+        await group.CommitAsync();
+        Assert.Equal(2, await test.Committed());
+
+        async Task BreakAt(long offset, bool ack)
+        {
+            await foreach (var record in group)
+            {
+                group.Ack(record.Offset < offset || ack ? [record] : []);
+                if (record.Offset == offset)
+                {
+                    break;
+                }
+            }
+        }
+    });
+
+    public static Task AnAckOfATruncatedMessageDoesNotFinishItsReplacement() => With(1, 1, async test =>
+    {
+        var group = test.Join();
+        var record = (await group.PollAsync(1, Assert.Patience))[0];
+        var truncated = record with { LeaderEpoch = record.LeaderEpoch - 1 };
+        group.Ack(truncated);
+        await group.CommitMarkedAsync();
+        Assert.Equal(0, await test.Committed());
+        await Assert.Fails<MqException>(test.Client.TransactAsync(tx => Task.Run(() => tx.Ack(group, truncated))));
+        Assert.Equal(0, await test.Committed());
+    });
+
+    public static Task RepeatedUnfinishedReadsBackOff() => With(1, 30, async test =>
+    {
+        await Check(test.Join());
+        await Check(test.Client.CreateQueueConsumer("q", ["t"]));
+
+        // The six pauses are at least 10, 20, 40, 80, 160 and 320 ms.
+        static async Task Check<T>(IAsyncEnumerable<T> items)
+        {
+            await AssertUnfinished(items.CountAsync().AsTask());
+            var start = Deadline.Now;
+            for (var i = 0; i < 7; i++)
+            {
+                await AssertUnfinished(items.CountAsync().AsTask());
+            }
+
+            Assert.True(Deadline.Now - start >= TimeSpan.FromMilliseconds(630), "expected the reads to back off");
+        }
+    });
+
+    public static Task InManualModeAHandlersAckIsCommitted() => With(1, 1, async test =>
+    {
+        var (group, acked) = (test.Join(new() { AutoMark = false }), Gate());
+        _ = group.HandleAsync((record, _) =>
+        {
+            group.Ack(record);
+            return Task.FromResult(acked.TrySetResult());
+        });
+        await acked.Task;
+        await group.CloseAsync(Assert.Patience);
+        Assert.Equal(1, await test.Committed());
+    });
+
     public static Task AFailedSendRedeliversItsMessageButNoEarlierOne() => With(1, 3, async test =>
     {
         var (group, producer) = (test.Join(), test.Client.CreateProducer());
@@ -130,8 +198,6 @@ internal static class AckTests
         var other = new MqClient(silent.Address(1), new() { OnWarning = (_, _) => { } });
         var (group, producer) = (test.Join(), other.CreateProducer());
         var handling = await RetryAfterASend(group, producer);
-        await group.CommitMarkedAsync();
-        Assert.Equal(0, await test.Committed());
         await Task.WhenAny(other.CloseAsync(TimeSpan.Zero));
         await group.CloseAsync(Assert.Patience);
         await Task.WhenAny(handling);

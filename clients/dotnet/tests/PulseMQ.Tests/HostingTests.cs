@@ -55,6 +55,7 @@ internal static class HostingTests
         Assert.Equal(["a,b", "ca"], new[] { options.Brokers, options.Client.Tls?.CaFile });
         Assert.Equal(Compression.Lz4, options.Producer.Compression);
         Assert.Equal(null, options.Producer.FixedLinger);
+        Assert.Equal(null, options.Client.FixedKeepalive);
         Assert.Equal(3, options.Workers["q"].Prefetch);
     }
 

@@ -28,41 +28,23 @@ internal static class LoginTests
         Assert.Equal([false, true, true, true], rejections.Select(each => each.Rejected(Invalid).Temporary));
     }
 
-    public static async Task APlainConsumerGetsThePermanentError()
-    {
-        using var cluster = RejectingLogins();
-        await using var client = new MqClient(cluster.Address(1), Impatient);
-        var consumer = client.CreateConsumer();
-        await consumer.AssignAsync(new Partition("t", 0), Position.At(0));
-        var error = await Assert.Fails<MqException>(consumer.FirstAsync().AsTask());
-        Assert.True(error is { Code: Code.Unauthenticated, Temporary: false }, $"got {error}");
-    }
-
-    public static async Task APlainConsumerKeepsFailingUntilAnAssignOrASeek()
+    public static async Task ThePermanentErrorEndsAPlainConsumer()
     {
         using var cluster = RejectingLogins();
         await using var client = new MqClient(cluster.Address(1), Impatient);
         var (consumer, partition) = (client.CreateConsumer(), new Partition("t", 0));
         await consumer.AssignAsync(partition, Position.Earliest);
-        foreach (var restart in new Func<Task>[]
-        {
-            () => consumer.AssignAsync(partition, Position.Earliest),
-            () => consumer.SeekAsync(partition, Position.Earliest),
-        })
-        {
-            foreach (var timeout in new[] { Assert.Patience, TimeSpan.Zero })
-            {
-                var error = await Assert.Fails<MqException>(consumer.PollAsync(1, timeout).AsTask());
-                Assert.True(
-                    error is not PartitionException and { Code: Code.Unauthenticated, Temporary: false },
-                    $"got {error}");
-            }
+        await AssertEnded(consumer.PollAsync(1, Assert.Patience).AsTask());
+        await AssertEnded(consumer.SeekAsync(partition, Position.Earliest));
+        await AssertEnded(consumer.AssignAsync(partition, Position.Earliest));
+        await AssertEnded(consumer.PollAsync(1, TimeSpan.Zero).AsTask());
 
-            // Without the pause, the next rejection could arrive before the poll.
-            await restart();
-            consumer.Pause(partition);
-            Assert.Equal(0, (await consumer.PollAsync(1, TimeSpan.Zero)).Count);
-            consumer.Resume(partition);
+        static async Task AssertEnded(Task call)
+        {
+            var error = await Assert.Fails<MqException>(call);
+            Assert.True(
+                error is not PartitionException and { Code: Code.Unauthenticated, Temporary: false },
+                $"got {error}");
         }
     }
 

@@ -52,6 +52,16 @@ internal static class OutcomeTests
         Assert.Equal(["t/1@0", "u/0@0"], await received.Order().ToListAsync());
     });
 
+    public static Task AnAssignedTopicsNewPartitionIsReadFromItsBeginning() => With(1, 1, async client =>
+    {
+        var consumer = client.CreateConsumer();
+        consumer.MetadataAge = TimeSpan.FromMilliseconds(100);
+        await consumer.AssignAsync("t", Position.Latest);
+        await client.Admin.AlterTopicAsync("t", partitions: 2);
+        await client.CreateProducer().SendAsync(new("t", []) { Partition = 1 });
+        Assert.Equal("t/1@0", $"{await consumer.FirstAsync()}");
+    });
+
     public static Task ANackAfterTheHandlersAckFails() => With(1, 1, async client =>
     {
         var (worker, handled) = (client.CreateQueueConsumer("q", ["t"]), new TaskCompletionSource<QueueMessage>());

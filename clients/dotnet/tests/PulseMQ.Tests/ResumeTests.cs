@@ -33,51 +33,48 @@ internal static class ResumeTests
             ["resumed reading t/0", "stopped reading t/0; will keep trying"], log.Order().ToList());
     }
 
-    public static async Task AWorkerLeavesWhileNoHandlerLoopRuns()
+    public static async Task AWorkersHandlerLoopSurvivesATemporaryError()
     {
         using var cluster = WithGroup();
         await using var client = new MqClient(cluster.Address(1));
         var worker = client.CreateQueueConsumer("q", ["t"]);
         var handling = worker.HandleAsync((_, _) => Task.CompletedTask);
         await Admit(cluster);
-        var left = false;
-        cluster.On<LeaveGroupRequest>(request =>
-        {
-            left = true;
-            request.Respond(Empty<LeaveGroupResponse>());
-        });
         (await cluster.Next<HeartbeatRequest>()).Fail(Denied);
-        Assert.True((await Assert.Fails<MqException>(handling)).Temporary, "expected Temporary");
-        await Assert.Eventually(() => left, "expected the worker to leave");
-
-        _ = worker.HandleAsync((_, _) => Task.CompletedTask);
-        await Admit(cluster);
+        (await cluster.Next<HeartbeatRequest>()).Respond(Empty<HeartbeatResponse>());
+        await cluster.Next<HeartbeatRequest>();
+        await worker.CloseAsync(Assert.Patience);
+        await handling;
     }
 
-    public static async Task AWorkerThatHasLeftDropsItsOtherPartitionsErrors()
+    public static Task AWorkerWhoseHandlerLoopHasFailedStaysEnded() => ClientTests.With(1, 0, async client =>
+    {
+        var worker = client.CreateQueueConsumer("q", ["t"], new() { Start = Position.At(1) });
+        await Assert.Fails<PartitionException>(worker.HandleAsync((_, _) => Task.CompletedTask));
+        var error = await Assert.Fails<MqException>(worker.PollAsync(1, TimeSpan.Zero).AsTask());
+        Assert.True(error is { Code: Code.OffsetOutOfRange, Temporary: false }, $"got {error}");
+    });
+
+    public static async Task AHostedWorkerRetriesADeniedFirstJoin()
+    {
+        using var cluster = WithGroup();
+        var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddPulseMQ(mq => mq.Brokers = cluster.Address(1)).AddWorker<string, Idle>("t");
+        using var host = builder.Build();
+        await host.StartAsync();
+        (await cluster.Next<JoinGroupRequest>()).Fail(Denied);
+        await Admit(cluster);
+        await host.StopAsync();
+    }
+
+    public static async Task AProducerIdIsRequestedAgainUnlessItIsDenied()
     {
         using var cluster = new FakeCluster();
-        cluster.On<LeaseRequest>(request => request.Fail(Denied));
-        await using var client = new MqClient(cluster.Address(1));
-        var worker = client.CreateQueueConsumer("q", ["t"]);
-        await FailAndLeave(worker.HandleAsync((_, _) => Task.CompletedTask));
-
-        cluster.On<JoinGroupRequest>(request => request.Respond(Empty<JoinGroupResponse>()));
-        cluster.On<LeaveGroupRequest>(request => request.Respond(Empty<LeaveGroupResponse>()));
-        Assert.Equal([], await worker.PollAsync(1, TimeSpan.Zero));
-
-        async Task FailAndLeave(Task handling)
-        {
-            var partitions = Enumerable.Range(0, 8)
-                .Select(n => new AssignedPartition { Partition = (uint)n, OwnerEpoch = 1 });
-            AssignedTopic topic = new() { TopicId = TopicId, Name = "t", Partitions = [.. partitions] };
-            (await cluster.Next<JoinGroupRequest>()).Respond(Empty<JoinGroupResponse>() with
-            {
-                Assignment = new() { Version = 1, Settled = true, Topics = [topic] },
-            });
-            await Assert.Fails<PartitionException>(handling);
-            (await cluster.Next<LeaveGroupRequest>()).Respond(Empty<LeaveGroupResponse>());
-        }
+        Queue<Code> errors = new([Code.InvalidRequest, Code.NotAllowed]);
+        cluster.On<InitProducerRequest>(request => request.Fail(Ok with { Code = errors.Dequeue() }));
+        await using var client = new MqClient(cluster.Address(1), new() { OnWarning = (_, _) => { } });
+        var error = await Assert.Fails<SendException>(client.CreateProducer().SendAsync("t", ""));
+        Assert.Equal(Code.NotAllowed, error.Code);
     }
 
     public static Task AnInvalidStartStopsOnlyItsPartition() => ClientTests.With(2, 1, async client =>
@@ -158,16 +155,20 @@ internal static class ResumeTests
         Assert.Equal([], await poll);
     });
 
-    public static async Task ShortTimeoutsLeaveTheLeaseConnectionsKeepalive()
+    public static Task ShortTimeoutsLeaveTheLeaseConnectionsKeepalive() => CheckKeepalives(new(), [1, 3, 1]);
+
+    public static Task AnExplicitKeepaliveIsNotShortened() =>
+        CheckKeepalives(new() { Keepalive = TimeSpan.FromSeconds(3) }, [3, 3, 3]);
+
+    private static async Task CheckKeepalives(ClientOptions options, int[] seconds)
     {
         using var fake = WithGroup();
-        var cluster = new Cluster([Address.Parse(fake.Address(1))], new());
+        var cluster = new Cluster([Address.Parse(fake.Address(1))], options);
         var brief = TimeSpan.FromSeconds(9);
         _ = new Producer(cluster, new() { DeliveryTimeout = brief });
         _ = new QueueConsumer(cluster, "q", ["t"], new() { SessionTimeout = brief });
         await Admit(fake);
-        var seconds = Enum.GetValues<Lane>().Select(lane => cluster.Pool.KeepaliveOf(lane).Seconds);
-        Assert.Equal([1, 3, 1], seconds);
+        Assert.Equal(seconds, [.. Enum.GetValues<Lane>().Select(lane => cluster.Pool.KeepaliveOf(lane).Seconds)]);
         await cluster.Loop.Run(() => cluster.Close(default));
     }
 

@@ -129,6 +129,7 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
         var codec = (Compression)(attributes & CodecMask);
         var all = new Input(Codecs.Decompress(codec, bytes[HeaderBytes..]).Span);
         List<ConsumerRecord> records = [];
+        Header[] headers = [];
         for (var left = Int32(CountAt); left > 0; left--)
         {
             var one = new Input(all.Take(all.Zigzag()));
@@ -138,24 +139,26 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
             var offset = Int64(0) + one.Zigzag();
             if (offset >= from)
             {
-                records.Add(new(partition, offset, time, one.Field(), one.Field(), Headers(ref one))
-                {
-                    LeaderEpoch = LeaderEpoch,
-                });
+                var (key, value) = (one.Field(), one.Field());
+                headers = Headers(ref one, headers);
+                records.Add(new(partition, offset, time, key, value, headers) { LeaderEpoch = LeaderEpoch });
             }
         }
 
         return records;
     }
 
-    private static Header[] Headers(ref Input record)
+    /// <summary>Reads a record's headers. They usually have the previous record's names, and share those strings.</summary>
+    private static Header[] Headers(ref Input record, Header[] previous)
     {
         var count = record.Zigzag();
         Input.Check(count >= 0 && count <= record.Rest.Length / 2, "a record has too many headers");
         var headers = count == 0 ? [] : new Header[count];
         for (var i = 0; i < count; i++)
         {
-            headers[i] = new(Encoding.UTF8.GetString(record.Take(record.Zigzag())), record.Field());
+            var name = record.Take(record.Zigzag());
+            var repeated = i < previous.Length && Ascii.Equals(name, previous[i].Name);
+            headers[i] = new(repeated ? previous[i].Name : Encoding.UTF8.GetString(name), record.Field());
         }
 
         return headers;

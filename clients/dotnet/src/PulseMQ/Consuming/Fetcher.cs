@@ -211,7 +211,7 @@ internal sealed class Fetcher
     /// Adds the buffered records of one partition, and skips that partition until it is released.
     /// With keepTurn, the partition's turn lasts until its stored batch or AddHandlerTime ends it.
     /// </summary>
-    public bool TakeAndReserve(List<ConsumerRecord> into, Func<Partition, int> limitOf, bool keepTurn)
+    public bool TakeAndReserve(List<ConsumerRecord> into, int max, bool keepTurn)
     {
         if (!Take(into, 1))
         {
@@ -219,7 +219,7 @@ internal sealed class Fetcher
         }
 
         var cursor = cursors[into[0].Partition];
-        for (var max = limitOf(cursor.Partition); into.Count < max;)
+        while (into.Count < max)
         {
             if (cursor.Buffer.Decoded.TryDequeue(out var record))
             {

@@ -17,11 +17,11 @@ internal sealed class StagedOffset(GroupAcks acks, OwnedPartition owned, Transac
     /// <summary>Sets Skipped if a record before the offset is open.</summary>
     public void NoteSkipped()
     {
-        if (owned.Open.HasBelow(Next.Offset))
+        if (owned.UnfinishedBelow(Next.Offset) is { } offset)
         {
             Skipped ??= MqException.Unfinished(
                 owned.Partition,
-                owned.FirstOpen.Offset,
+                offset,
                 "before a transaction that acks a later message",
                 "Add tx.Ack(consumer, record) for each message");
         }
@@ -56,7 +56,7 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
             return null;
         }
 
-        if (Objection(transaction, owned, record.Offset) is { } reason)
+        if (Objection(transaction, owned, record) is { } reason)
         {
             throw new MqException(
                 Code.InvalidTransactionState, $"cannot acknowledge {record}: {reason}");
@@ -72,7 +72,7 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
 
     /// <summary>
     /// Throws if the offset would skip an open record. It first waits for the earlier handler calls
-    /// that are only open because of their sends.
+    /// whose sends are pending.
     /// </summary>
     public async Task Seal(StagedOffset staged, CancellationToken cancel)
     {
@@ -89,7 +89,7 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
             throw error;
         }
 
-        if (owned.Lost && owned.Open.HasBelow(staged.Next.Offset))
+        if (owned.Lost && owned.UnfinishedBelow(staged.Next.Offset) is not null)
         {
             throw new MqException(Code.StaleEpoch, $"the consumer no longer owns {owned.Partition}");
         }
@@ -157,8 +157,9 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
         return unknown is null;
     }
 
-    private string? Objection(Transaction transaction, OwnedPartition owned, long offset)
+    private string? Objection(Transaction transaction, OwnedPartition owned, ConsumerRecord record)
     {
+        var offset = record.Offset;
         if (owned.Staged is { } other && other.Transaction != transaction)
         {
             NeedRewind(owned);
@@ -170,6 +171,11 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
             return offset >= Math.Max(owned.Given.Offset, owned.Processed.Offset)
                 ? "the consumer has rewound and will deliver it again"
                 : "it is already acked, committed or skipped, so an abort could not redeliver it";
+        }
+
+        if (owned.AckEnd(record, 1) == offset)
+        {
+            return "the log was truncated, and another message has its offset";
         }
 
         if (owned.MaybeCommitted is not null)

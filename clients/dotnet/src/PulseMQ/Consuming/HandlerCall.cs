@@ -9,7 +9,7 @@ namespace PulseMQ.Consuming;
 internal sealed class HandlerCall(OwnedPartition owned, List<ConsumerRecord> records)
 {
     private readonly CancellationTokenSource canceled = new();
-    private int moves = owned.Moves;
+    private readonly int moves = owned.Moves;
 
     public OwnedPartition Owned => owned;
 
@@ -32,9 +32,16 @@ internal sealed class HandlerCall(OwnedPartition owned, List<ConsumerRecord> rec
     /// <summary>Whether the call's success would still finish its records.</summary>
     public bool Counts => !IsCanceled && !owned.NeedsRewind && owned.Moves == moves;
 
-    /// <summary>Keeps the call valid after a seek that has left its records open.</summary>
-    public void SurviveSeek() => moves++;
+    /// <summary>The first record that no commit may pass while the call's sends are pending.</summary>
+    public Place? Held { get; set; }
 
-    // CancelAsync runs the application's callbacks on another thread.
-    public void Cancel() => Loop.Forget(canceled.CancelAsync());
+    /// <summary>The call's entry in its partition's Sending list, while it is in that list.</summary>
+    public LinkedListNode<HandlerCall>? Sending { get; set; }
+
+    public void Cancel()
+    {
+        // CancelAsync runs the application's callbacks on another thread.
+        Loop.Forget(canceled.CancelAsync());
+        Sends?.StopWaiting();
+    }
 }

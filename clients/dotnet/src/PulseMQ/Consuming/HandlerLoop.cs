@@ -1,4 +1,5 @@
 using System.Runtime.ExceptionServices;
+using System.Threading.Channels;
 
 namespace PulseMQ.Consuming;
 
@@ -15,15 +16,16 @@ internal sealed class HandlerLoop(
     bool keepTurns,
     Func<IReadOnlyList<ConsumerRecord>, CancellationToken, Task> handler)
 {
-    // Only partitions whose batch has outlasted the poll interval have a limit.
-    private readonly Dictionary<Partition, PollLimit> limits = [];
+    // The calls whose sends have ended. The producers' buffers bound their number.
+    private readonly Channel<HandlerCall> sent = Channel.CreateUnbounded<HandlerCall>(new() { SingleReader = true });
     private Exception? failure;
-    private Func<Partition, int>? limitOf;
+
+    private Action<object> OnSent => field ??= call => sent.Writer.TryWrite((HandlerCall)call);
 
     public async Task Run(CancellationToken cancel)
     {
         cancel.ThrowIfCancellationRequested();
-        handout.BeginHandling(AdaptLimit, keepTurns);
+        handout.BeginHandling(keepTurns);
         var working = RunTasks(cancel);
         await working.WaitAsync(handout.GaveUp).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (Volatile.Read(ref failure) is { } first)
@@ -38,10 +40,13 @@ internal sealed class HandlerLoop(
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         using var reading = new SemaphoreSlim(1);
+        var ending = Task.Run(() => EndCallsAfterSends(stop, cancel), CancellationToken.None);
         var tasks = Enumerable.Range(0, options.Concurrency)
             .Select(_ => Task.Run(() => Work(reading, stop, cancel), CancellationToken.None));
         await Task.WhenAll(tasks).ConfigureAwait(false);
         await handout.EndHandling().ConfigureAwait(false);
+        sent.Writer.Complete();
+        await ending.ConfigureAwait(false);
     }
 
     private async Task Work(SemaphoreSlim reading, CancellationTokenSource stop, CancellationToken cancel)
@@ -68,10 +73,17 @@ internal sealed class HandlerLoop(
     {
         while (true)
         {
-            await reading.WaitAsync(stop);
             try
             {
-                return await handout.BeginCall(limitOf ??= LimitOf, stop);
+                lock (cluster.Loop.Gate)
+                {
+                    if (handout.TryBeginCall(max, stop) is { } call)
+                    {
+                        return call;
+                    }
+                }
+
+                return await WaitForCall(reading, stop);
             }
             catch (MqException e) when (e.Kind == ErrorKind.Closed)
             {
@@ -79,6 +91,7 @@ internal sealed class HandlerLoop(
             }
             catch (PartitionException e) when (!e.Stopped)
             {
+                await handout.CommitGap(e, stop);
                 cluster.Loop.Warn($"group {group} continues at another offset", e);
             }
             catch (PartitionException e)
@@ -90,10 +103,20 @@ internal sealed class HandlerLoop(
             {
                 WarnOf(e);
             }
-            finally
-            {
-                reading.Release();
-            }
+        }
+    }
+
+    /// <summary>The idle tasks wait in turn, so that new records wake only one of them.</summary>
+    private async Task<HandlerCall> WaitForCall(SemaphoreSlim reading, CancellationToken stop)
+    {
+        await reading.WaitAsync(stop);
+        try
+        {
+            return await handout.BeginCall(max, stop);
+        }
+        finally
+        {
+            reading.Release();
         }
     }
 
@@ -123,31 +146,52 @@ internal sealed class HandlerLoop(
         }
 
         var sending = sends.End() && succeeded;
-        if (sending)
+        if (sending && !sends.Buffered.IsCompleted)
         {
             await sends.Buffered.WaitAsync(call.Canceled).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         lock (cluster.Loop.Gate)
         {
-            AdaptLimit(call);
-            handout.HandlerEnded(call);
-            if (!sending)
+            if (sending && !call.IsCanceled)
             {
-                handout.EndCall(call, succeeded);
-                return;
+                handout.AwaitSends(call);
+                sends.WhenEnded(OnSent, call);
             }
 
-            handout.AwaitSends(call);
+            handout.EndCall(call, succeeded);
         }
-
-        _ = EndAfterSends(call, sends, stop, cancel);
     }
 
-    private async Task EndAfterSends(
-        HandlerCall call, HandlerSends sends, CancellationTokenSource stop, CancellationToken cancel)
+    private async Task EndCallsAfterSends(CancellationTokenSource stop, CancellationToken cancel)
     {
-        var error = await sends.Wait(call.Canceled);
+        // Sends end a batch at a time, so their calls share one turn at the gate.
+        const int CallsMax = 1024;
+        List<(HandlerCall Call, bool Stored)> ended = [];
+        while (await sent.Reader.WaitToReadAsync(CancellationToken.None))
+        {
+            while (ended.Count < CallsMax && sent.Reader.TryRead(out var call))
+            {
+                ended.Add((call, !call.IsCanceled && CheckSends(call, stop, cancel)));
+            }
+
+            lock (cluster.Loop.Gate)
+            {
+                ended.ForEach(each => handout.EndSends(each.Call, each.Stored));
+            }
+
+            ended.Clear();
+        }
+    }
+
+    /// <summary>Returns whether a call's sends are stored, and otherwise fails the loop.</summary>
+    private bool CheckSends(HandlerCall call, CancellationTokenSource stop, CancellationToken cancel)
+    {
+        if (call.Sends!.TakeError() is not { } error)
+        {
+            return true;
+        }
+
         if (error is OperationCanceledException && !cancel.IsCancellationRequested)
         {
             // The application would mistake a cancellation for its own shutdown.
@@ -157,16 +201,8 @@ internal sealed class HandlerLoop(
                 error);
         }
 
-        if (error is not null)
-        {
-            sends.MarkReported();
-            Fail(error, stop);
-        }
-
-        lock (cluster.Loop.Gate)
-        {
-            handout.EndCall(call, error is null);
-        }
+        Fail(error, stop);
+        return false;
     }
 
     private void Fail(Exception error, CancellationTokenSource stop)
@@ -184,19 +220,5 @@ internal sealed class HandlerLoop(
                 cluster.Loop.Warn($"the handler of group {group} is waiting for an error to end", error);
             }
         }
-    }
-
-    private int LimitOf(Partition partition) =>
-        limits.Count > 0 && limits.TryGetValue(partition, out var limit) ? Math.Min(max, limit.Current) : max;
-
-    private void AdaptLimit(HandlerCall call)
-    {
-        var took = Deadline.Now - call.StartedAt;
-        if (took > options.PollInterval)
-        {
-            limits.TryAdd(call.Owned.Partition, new(options.PollInterval));
-        }
-
-        limits.GetValueOrDefault(call.Owned.Partition)?.After(call.Count, took);
     }
 }

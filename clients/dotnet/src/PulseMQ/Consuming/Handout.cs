@@ -17,7 +17,9 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     private bool handling;
     private bool keepsTurns;
     private int sending;
-    private Action<HandlerCall>? onDetached;
+
+    // The record that was open when a loop exited, until a commit reports it or a read starts.
+    private ConsumerRecord? leftOpen;
 
     public Loop Loop => loop;
 
@@ -59,44 +61,38 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         int max, Deadline deadline, CancellationToken cancel)
     {
         cancel.ThrowIfCancellationRequested();
-        Deadline due;
-        lock (loop.Gate)
-        {
-            max = Math.Min(max, limit.Next());
-            limit.Returned(0);
-            StartRead(options.AutoMark ? lastPolled : null);
-            Activity.BeginRead();
-            due = Open.NextDue;
-        }
-
         List<ConsumerRecord> records = [];
         try
         {
-            // A waiting read wakes up when an open record may be overdue.
-            var take = () => TakeForPoll(records, max);
-            while (!await Read(take, due.At < deadline.At ? due : deadline, cancel).ConfigureAwait(false)
-                && !deadline.Passed)
-            {
-                lock (loop.Gate)
-                {
-                    due = Open.NextDue;
-                }
-            }
-
-            return records;
-        }
-        finally
-        {
             lock (loop.Gate)
             {
-                limit.Returned(records.Count);
-                Activity.EndRead();
+                max = Math.Min(max, limit.Next());
+                StartRead(options.AutoMark ? lastPolled : null);
+                if (TakeForPoll(records, max))
+                {
+                    return records;
+                }
+
+                Activity.BeginRead();
             }
+
+            await WaitForPoll(records, max, deadline, cancel).ConfigureAwait(false);
+            return records;
+        }
+        catch (PartitionException gap) when (!gap.Stopped)
+        {
+            await CommitGap(gap, cancel).ConfigureAwait(false);
+            throw;
         }
     }
 
+    /// <summary>Commits past a gap. If that fails, the periodic or final commit covers the gap.</summary>
+    public async Task CommitGap(PartitionException gap, CancellationToken cancel) =>
+        await loop.Run(() => offsets.CommitGap(gap.Partition), cancel)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
     /// <summary>Reserves the consumer for a handler loop, whose start counts as a read.</summary>
-    public void BeginHandling(Action<HandlerCall> whenDetached, bool keepTurns)
+    public void BeginHandling(bool keepTurns)
     {
         lock (loop.Gate)
         {
@@ -107,7 +103,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
 
             StartRead([.. offsets.Active()]);
             limit.Returned(0);
-            (handling, onDetached, keepsTurns) = (true, whenDetached, keepTurns);
+            (handling, keepsTurns) = (true, keepTurns);
         }
     }
 
@@ -121,19 +117,37 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         }
     }
 
-    /// <summary>Waits for the records of a partition that has no running call.</summary>
-    public async ValueTask<HandlerCall> BeginCall(Func<Partition, int> limitOf, CancellationToken stop)
+    /// <summary>Starts a call with the records of a partition that has no running call, if there are any.</summary>
+    public HandlerCall? TryBeginCall(int max, CancellationToken stop)
+    {
+        // Checked under the gate, so that a failed call's records start no second call.
+        stop.ThrowIfCancellationRequested();
+        Activity.LoopStopped = stop;
+        List<ConsumerRecord> records = new(1);
+        if (!Take(records, Math.Min(max, limit.Current), forHandler: true))
+        {
+            return null;
+        }
+
+        var owned = offsets.Owned[records[0].Partition];
+        owned.Deliver(records, 0, Deadline.Never, collect: !options.AutoMark);
+        var call = owned.Call = new(owned, records);
+        Activity.Calls.Add(call);
+        return call;
+    }
+
+    /// <summary>Waits until a call can start.</summary>
+    public async Task<HandlerCall> BeginCall(int max, CancellationToken stop)
     {
         lock (loop.Gate)
         {
-            Activity.LoopStopped = stop;
             Activity.BeginRead();
         }
 
         HandlerCall? call = null;
         try
         {
-            await Read(() => (call = TakeForCall(limitOf, stop)) is not null, Deadline.Never, stop)
+            await fetcher.Changed.Until(() => (call = TryBeginCall(max, stop)) is not null, cancel: stop)
                 .ConfigureAwait(false);
             return call!;
         }
@@ -146,10 +160,19 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         }
     }
 
-    /// <summary>Frees a partition for its next call, because the handler has returned or thrown.</summary>
-    public void HandlerEnded(HandlerCall call)
+    /// <summary>Keeps commits from passing a call's records while its sends are pending.</summary>
+    public void AwaitSends(HandlerCall call)
     {
-        var owned = call.Owned;
+        var first = call.Owned.Open.FirstFrom(call.FirstOffset);
+        call.Held = call.Counts && first?.Offset < call.NextOffset ? first : null;
+        call.Sending = call.Owned.Sending.AddLast(call);
+        sending++;
+    }
+
+    /// <summary>Frees a partition for its next call, because the handler has returned or thrown.</summary>
+    public void EndCall(HandlerCall call, bool succeeded)
+    {
+        var (owned, took) = (call.Owned, Deadline.Now - call.StartedAt);
         (owned.Call, call.Records) = (null, null);
         Activity.Touch();
         Activity.Calls.Remove(call);
@@ -160,42 +183,49 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
             return;
         }
 
+        limit.After(call.Count, took);
         if (keepsTurns)
         {
-            fetcher.AddHandlerTime(owned.Partition, Deadline.Now - call.StartedAt);
+            fetcher.AddHandlerTime(owned.Partition, took);
         }
 
         fetcher.Release(owned.Partition);
-    }
-
-    /// <summary>Keeps a call's records open while its sends are pending.</summary>
-    public void AwaitSends(HandlerCall call)
-    {
-        call.Owned.Sending.Add(call);
-        sending++;
-    }
-
-    /// <summary>
-    /// Finishes a successful call's records. Those of a failed call are given back when the
-    /// partition's last call ends.
-    /// </summary>
-    public void EndCall(HandlerCall call, bool succeeded)
-    {
-        var owned = call.Owned;
-        if (owned.Sending.Remove(call))
-        {
-            sending--;
-            fetcher.Changed.Pulse();
-        }
-
         if (succeeded && call.Counts)
         {
-            owned.Finish(call.FirstOffset, call.NextOffset);
+            Finish(owned, call.FirstOffset, call.NextOffset);
         }
 
-        if (owned is { Call: null, Sending.Count: 0 })
+        Open.GiveBackFailed(owned);
+    }
+
+    /// <summary>Lets commits pass a call's records if its sends are stored, and otherwise gives them back.</summary>
+    public void EndSends(HandlerCall call, bool stored)
+    {
+        var owned = call.Owned;
+        owned.Sending.Remove(call.Sending!);
+        call.Sending = null;
+        sending--;
+        if (!stored && call.Held is { } held)
         {
-            Open.GiveBack(owned);
+            owned.FailedAt = OwnedPartition.Earlier(held, owned.FailedAt);
+        }
+
+        Open.GiveBackFailed(owned);
+        fetcher.Changed.Pulse();
+    }
+
+    /// <summary>Waits for the sends of the calls that have returned by now.</summary>
+    public async ValueTask SendsEnded(CancellationToken cancel)
+    {
+        Stack<HandlerCall> calls;
+        lock (loop.Gate)
+        {
+            calls = new(sending == 0 ? [] : offsets.Owned.Values.SelectMany(owned => owned.Sending));
+        }
+
+        while (calls.TryPop(out var call))
+        {
+            await fetcher.Changed.Until(() => call.Sending is null, cancel: cancel).ConfigureAwait(false);
         }
     }
 
@@ -211,7 +241,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
                 && Deadline.Now - call.StartedAt > interval
                 && detached.TryAdd(call.Owned.Partition, call))
             {
-                onDetached?.Invoke(call);
+                limit.After(call.Count, Deadline.Now - call.StartedAt);
                 fetcher.Release(call.Owned.Partition);
             }
         }
@@ -246,17 +276,19 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     {
         if (offsets.Owned.TryGetValue(first.Partition, out var owned)
             && (!owned.NeedsRewind || (mark && owned is { Staged: null, MaybeCommitted: null }))
-            && !IsOverdue(first))
+            && !IsOverdue(first)
+            && owned.AckEnd(first, count) is var next
+            && next > first.Offset)
         {
-            owned.AllowCommit(mark ? 0 : first.Offset, first.Offset + count);
-            Finish(owned, first.Offset, first.Offset + count);
+            owned.AllowCommit(mark ? 0 : first.Offset, next);
+            Finish(owned, first.Offset, next);
         }
     }
 
     /// <summary>
     /// Acks the last read for a commit, and throws if a record of an earlier read is open. A callback
     /// acks nothing, because the application may still be processing that read. The commit also
-    /// covers the handler calls that have succeeded.
+    /// covers the handler calls that have returned, once their sends are stored.
     /// </summary>
     public void AckLastRead()
     {
@@ -277,44 +309,38 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
             owned.IsBusy && (!lastPolled.Contains(owned) || owned.Open.HasBelow(owned.PolledFrom));
     }
 
-    /// <summary>
-    /// In a handler, throws unless a commit will cover the call's own records. It first waits for the
-    /// sends of the partition's earlier calls.
-    /// </summary>
-    public async ValueTask CheckOwnCall(CancellationToken cancel)
+    /// <summary>In a handler, throws unless a commit will cover the call's own records.</summary>
+    public void CheckOwnCall()
     {
-        HandlerCall? call;
-        lock (loop.Gate)
-        {
-            call = HandlerSends.Current is { } sends
-                ? Activity.Calls.FirstOrDefault(each => each.Sends == sends)
-                : null;
-        }
-
-        if (call is not { Owned: var owned })
+        if (HandlerSends.Current is not { } sends
+            || Activity.Calls.FirstOrDefault(each => each.Sends == sends) is not { Owned: var owned } call)
         {
             return;
         }
 
-        await fetcher.Changed.Until(() => !owned.Sending.Any(each => each != call), cancel: cancel)
-            .ConfigureAwait(false);
-        lock (loop.Gate)
+        if (owned.Lost && owned.Committed < call.NextOffset)
         {
-            if (owned.Lost && owned.Committed < call.NextOffset)
-            {
-                throw new MqException(Code.StaleEpoch, $"the consumer no longer owns {owned.Partition}");
-            }
+            throw new MqException(Code.StaleEpoch, $"the consumer no longer owns {owned.Partition}");
+        }
 
-            if (owned.IsBusy && owned.Open.HasBelow(call.NextOffset))
-            {
-                var error = MqException.Unfinished(
-                    owned.Partition,
-                    owned.FirstOpen.Offset,
-                    "before its handler's commit",
-                    "Add consumer.Ack(record) before CommitAsync, or just return from the handler");
-                Open.GiveBack(owned);
-                throw error;
-            }
+        if (owned is { Lost: false, NeedsRewind: false } && owned.UnfinishedBelow(call.NextOffset) is { } offset)
+        {
+            Open.GiveBack(owned);
+            throw MqException.Unfinished(
+                owned.Partition,
+                offset,
+                "before its handler's commit",
+                "Add consumer.Ack(record) before CommitAsync, or just return from the handler");
+        }
+    }
+
+    /// <summary>Throws once if a loop has exited without acking its record.</summary>
+    public void CheckLoopExit()
+    {
+        if (leftOpen is { } record && !InsideCallback.Value)
+        {
+            leftOpen = null;
+            throw Open.Unfinished(record.Partition, record.Offset, "before its loop exited");
         }
     }
 
@@ -323,7 +349,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     {
         if (record is not null)
         {
-            Open.GiveBack(record);
+            leftOpen = Open.GiveBack(record) ? record : null;
             lastPolled.Clear();
         }
 
@@ -333,7 +359,11 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
 
     private void Finish(OwnedPartition owned, long from, long next)
     {
-        owned.Finish(from, next);
+        if (owned.Finish(from, next))
+        {
+            Open.Backoff.Reset();
+        }
+
         if (owned.Revoking || Status.Closed)
         {
             fetcher.Changed.Pulse();
@@ -364,27 +394,38 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
             }
         }
 
+        leftOpen = null;
         lastPolled.Clear();
+        Activity.Touch();
         fetcher.Changed.Pulse();
         if (unfinished is not null)
         {
-            Activity.Touch();
             throw Open.Fail(unfinished, "before the next read");
         }
     }
 
-    private async ValueTask<bool> Read(Func<bool> take, Deadline deadline, CancellationToken cancel)
+    private async Task WaitForPoll(List<ConsumerRecord> records, int max, Deadline deadline, CancellationToken cancel)
     {
         try
         {
-            return await fetcher.Changed.Until(take, deadline, cancel).ConfigureAwait(false);
+            Deadline wakeAt;
+            do
+            {
+                // Nothing signals that a pause has ended, or that an open record is overdue.
+                lock (loop.Gate)
+                {
+                    wakeAt = deadline.NoLaterThan(Open.Backoff.IsPausing ? Open.Backoff.End : Open.NextDue);
+                }
+            }
+            while (!await fetcher.Changed.Until(() => TakeForPoll(records, max), wakeAt, cancel).ConfigureAwait(false)
+                && !deadline.Passed);
         }
-        catch (PartitionException gap) when (!gap.Stopped)
+        finally
         {
-            // If this commit fails, the periodic or final commit covers the gap.
-            await loop.Run(() => offsets.CommitGap(gap.Partition), cancel)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            throw;
+            lock (loop.Gate)
+            {
+                Activity.EndRead();
+            }
         }
     }
 
@@ -392,14 +433,20 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     {
         if (!Status.Closed)
         {
+            if (Open.Backoff.IsPausing)
+            {
+                return false;
+            }
+
             Open.ThrowIfOverdue();
         }
 
-        if (!Take(records, max, null))
+        if (!Take(records, max, forHandler: false))
         {
             return false;
         }
 
+        limit.Returned(records.Count);
         var due = Open.Stamp();
         for (var index = 0; index < records.Count;)
         {
@@ -415,25 +462,8 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         return true;
     }
 
-    private HandlerCall? TakeForCall(Func<Partition, int> limitOf, CancellationToken stop)
-    {
-        // Checked under the gate, so that a failed call's records start no second call.
-        stop.ThrowIfCancellationRequested();
-        List<ConsumerRecord> records = [];
-        if (!Take(records, 0, limitOf))
-        {
-            return null;
-        }
-
-        var owned = offsets.Owned[records[0].Partition];
-        owned.Deliver(records, 0, Deadline.Never, collect: !options.AutoMark);
-        var call = owned.Call = new(owned, records);
-        Activity.Calls.Add(call);
-        return call;
-    }
-
     /// <summary>Takes up to max records for a poll, or one partition's records for a handler.</summary>
-    private bool Take(List<ConsumerRecord> records, int max, Func<Partition, int>? limitOf)
+    private bool Take(List<ConsumerRecord> records, int max, bool forHandler)
     {
         Status.ThrowPending();
         try
@@ -441,7 +471,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
             return !Withheld
                 && !Status.SessionExpired
                 && Acks.Rewind()
-                && (limitOf is null ? fetcher.Take(records, max) : fetcher.TakeAndReserve(records, limitOf, keepsTurns));
+                && (forHandler ? fetcher.TakeAndReserve(records, max, keepsTurns) : fetcher.Take(records, max));
         }
         catch (PartitionException gap) when (gap.Next is { } next)
         {

@@ -12,6 +12,8 @@ internal sealed class OpenRecords(Fetcher fetcher, GroupOffsets offsets, GroupOp
     /// <summary>In manual mode, no record is overdue before this time.</summary>
     public Deadline NextDue { get; private set; } = Deadline.Never;
 
+    public UnfinishedBackoff Backoff { get; } = new();
+
     /// <summary>Returns the due time for records that are polled now.</summary>
     public Deadline Stamp()
     {
@@ -46,11 +48,17 @@ internal sealed class OpenRecords(Fetcher fetcher, GroupOffsets offsets, GroupOp
     /// <summary>Gives all open records back, and returns the error for a partition's first one.</summary>
     public MqException Fail(OwnedPartition owned, string when)
     {
+        var error = Unfinished(owned.Partition, owned.FirstOpen.Offset, when);
+        offsets.Active().ForEach(GiveBack);
+        Backoff.Failed(error);
+        return error;
+    }
+
+    public MqException Unfinished(Partition partition, long offset, string when)
+    {
         var advice = "Add consumer.Ack(record) after you process or skip it, or use consumer.HandleAsync"
             + (options.AutoMark ? ". To ack later, as with tasks or channels, set AutoMark = false" : "");
-        var error = MqException.Unfinished(owned.Partition, owned.FirstOpen.Offset, when, advice);
-        offsets.Active().ForEach(GiveBack);
-        return error;
+        return MqException.Unfinished(partition, offset, when, advice);
     }
 
     /// <summary>Rewinds a partition to its first open record, unless an abort will.</summary>
@@ -62,14 +70,34 @@ internal sealed class OpenRecords(Fetcher fetcher, GroupOffsets offsets, GroupOp
         }
     }
 
-    /// <summary>Redelivers a partition's last record if it is open.</summary>
-    public void GiveBack(ConsumerRecord record)
+    /// <summary>Redelivers a partition's last record if it is open, and returns whether it was.</summary>
+    public bool GiveBack(ConsumerRecord record)
     {
         if (offsets.Owned.GetValueOrDefault(record.Partition) is { IsBusy: true } owned
             && owned.Open.Find(record.Offset) is { } open)
         {
             Rewind(owned, open.Start);
+            return true;
         }
+
+        return false;
+    }
+
+    /// <summary>Redelivers the records of failed handler calls, once the partition has no call left.</summary>
+    public void GiveBackFailed(OwnedPartition owned)
+    {
+        if (owned is not { Call: null, Sending.Count: 0, Lost: false })
+        {
+            return;
+        }
+
+        if (owned.FailedAt is { } failed)
+        {
+            Rewind(owned, OwnedPartition.Earlier(owned.FirstOpen, failed));
+            owned.FailedAt = null;
+        }
+
+        GiveBack(owned);
     }
 
     /// <summary>Fetches records again, because the application may have changed its copies.</summary>
@@ -80,21 +108,14 @@ internal sealed class OpenRecords(Fetcher fetcher, GroupOffsets offsets, GroupOp
     }
 
     /// <summary>
-    /// Closes the open records, and overrides any rewind after a transaction. The records of handlers
-    /// that have returned stay open if they are before the new position, because a send may fail them.
+    /// Closes the open records, and overrides any rewind after a transaction. Handler calls that wait
+    /// for their sends still hold back the commit.
     /// </summary>
     public void Seek(Partition partition, Place to)
     {
         if (offsets.Owned.TryGetValue(partition, out var owned))
         {
-            var keepBelow = owned.Call?.FirstOffset ?? (owned.Sending.Count > 0 ? to.Offset : 0);
-            var closeFrom = owned.Open.FirstFrom(keepBelow) is { } open && open.Offset < to.Offset ? open : to;
-            owned.MoveBack(closeFrom);
-            foreach (var call in owned.Sending.Where(each => each.NextOffset <= closeFrom.Offset))
-            {
-                call.SurviveSeek();
-            }
-
+            owned.MoveBack(OwnedPartition.Earlier(to, owned.Open.FirstFrom(0)));
             (owned.Staged, owned.NeedsRewind, owned.MaybeCommitted) = (null, false, null);
         }
 

@@ -50,6 +50,23 @@ internal sealed class OpenSet
     /// <summary>Returns the position of the first record at or after an offset, if there is one.</summary>
     public Place? FirstFrom(long offset) => HasFrom(offset) ? ranges[Search(offset)].From(offset).Start : null;
 
+    /// <summary>
+    /// Returns where records with one leader epoch stop matching the set, or else their end. After a
+    /// truncation, the set has other records at the same offsets.
+    /// </summary>
+    public long MatchingEnd(long from, long next, int epoch)
+    {
+        for (var i = Search(from); i < ranges.Count && ranges[i].Start.Offset < next; i++)
+        {
+            if (ranges[i].Epoch != epoch && ranges[i].Epoch != Cluster.NoEpoch)
+            {
+                return Math.Max(from, ranges[i].Start.Offset);
+            }
+        }
+
+        return next;
+    }
+
     /// <summary>Adds records that the set doesn't have.</summary>
     public void Add(OpenRange range)
     {

@@ -18,7 +18,7 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
     /// <summary>The read position, after the last record that the application was given.</summary>
     public Place Given { get; private set => field = Tracked(value); } = Place.Unknown;
 
-    /// <summary>All records before this position are finished.</summary>
+    /// <summary>All records before this position are finished, unless Sending or FailedAt holds them.</summary>
     public Place Processed { get; set => field = Tracked(PastGap(value)); } = Place.Unknown;
 
     public long Committed { get; set; } = -1;
@@ -46,7 +46,10 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
     public HandlerCall? Call { get; set; }
 
     /// <summary>The calls whose handlers have returned, and whose sends have not ended.</summary>
-    public HashSet<HandlerCall> Sending { get; } = [];
+    public LinkedList<HandlerCall> Sending { get; } = [];
+
+    /// <summary>The first record of a call whose send has failed, until the partition is rewound to it.</summary>
+    public Place? FailedAt { get; set; }
 
     /// <summary>Whether another member may own the partition.</summary>
     public bool Lost { get; set; }
@@ -71,9 +74,12 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
 
     /// <summary>The position that can be committed outside a transaction.</summary>
     public Place Committable =>
-        Staged is not null || MaybeCommitted is not null ? Place.Unknown
-        : collected.HasBelow(Processed.Offset) ? collected.First.Start
-        : Processed;
+        Staged is not null || MaybeCommitted is not null
+            ? Place.Unknown
+            : Sending.Select(call => call.Held)
+                .Append(FailedAt)
+                .Append(collected.FirstFrom(0))
+                .Aggregate(Processed, Earlier);
 
     /// <summary>Whether the partition is in the list of active partitions.</summary>
     public bool Listed { get; set; }
@@ -81,6 +87,12 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
     /// <summary>Whether there is nothing to ack, commit or rewind.</summary>
     public bool IsIdle =>
         Open.IsEmpty && Processed.Offset <= Committed && this is { Staged: null, NeedsRewind: false };
+
+    public static Place Earlier(Place place, Place? other) => other?.Offset < place.Offset ? other.Value : place;
+
+    /// <summary>Returns the first offset below another whose record is open or has a failed send.</summary>
+    public long? UnfinishedBelow(long offset) =>
+        Earlier(Earlier(new(offset), FailedAt), Open.FirstFrom(0)).Offset is var first && first < offset ? first : null;
 
     /// <summary>Opens the partition's records that start at an index, and returns the index after them.</summary>
     public int Deliver(List<ConsumerRecord> records, int index, Deadline due, bool collect = false)
@@ -124,13 +136,23 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
         return count;
     }
 
-    /// <summary>Finishes the open records from one offset up to another.</summary>
-    public void Finish(long from, long next)
+    /// <summary>Finishes the open records from one offset up to another, and returns whether there were any.</summary>
+    public bool Finish(long from, long next)
     {
-        if (Open.Remove(from, next))
+        if (!Open.Remove(from, next))
         {
-            Advance();
+            return false;
         }
+
+        Advance();
+        return true;
+    }
+
+    /// <summary>Returns how far an ack of consecutive records reaches, which excludes truncated ones.</summary>
+    public long AckEnd(ConsumerRecord first, int count)
+    {
+        var next = Open.MatchingEnd(first.Offset, first.Offset + count, first.LeaderEpoch);
+        return collected.MatchingEnd(first.Offset, next, first.LeaderEpoch);
     }
 
     /// <summary>Lets commits pass a handler's records from one offset up to another.</summary>

@@ -13,18 +13,22 @@ internal sealed class PollLimit(TimeSpan interval)
     public int Current => limit;
 
     /// <summary>Returns the limit for a poll that starts now.</summary>
-    public int Next() => After(returned, Deadline.Now - returnedAt);
-
-    /// <summary>Adapts the limit to the time that a batch took, and returns it.</summary>
-    public int After(int count, TimeSpan took)
+    public int Next()
     {
-        if (count > 0)
+        if (returned > 0)
         {
-            var fits = count * (interval / 4 / took);
-            limit = (int)Math.Clamp(Math.Min(Math.Max(limit, 4.0 * count), fits), 1, int.MaxValue);
+            After(returned, Deadline.Now - returnedAt);
+            returned = 0;
         }
 
         return limit;
+    }
+
+    /// <summary>Adapts the limit to the time that a batch took.</summary>
+    public void After(int count, TimeSpan took)
+    {
+        var fits = count * (interval / 4 / took);
+        limit = (int)Math.Clamp(Math.Min(Math.Max(limit, 4.0 * count), fits), 1, int.MaxValue);
     }
 
     public void Returned(int records) => (returned, returnedAt) = (records, Deadline.Now);

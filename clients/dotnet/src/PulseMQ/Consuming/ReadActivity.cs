@@ -3,7 +3,8 @@ namespace PulseMQ.Consuming;
 /// <summary>Tracks whether the application is reading or absent.</summary>
 internal sealed class ReadActivity
 {
-    private TimeSpan activeAt = Deadline.Now;
+    // Milliseconds on the coarse clock, which is cheap enough to read for every message.
+    private long activeAt = Environment.TickCount64;
 
     /// <summary>The handler calls that are running.</summary>
     public HashSet<HandlerCall> Calls { get; } = [];
@@ -21,7 +22,7 @@ internal sealed class ReadActivity
     {
         if (Calls.Count == 0)
         {
-            return IsReading ? TimeSpan.Zero : Deadline.Now - activeAt;
+            return IsReading ? TimeSpan.Zero : TimeSpan.FromMilliseconds(Environment.TickCount64 - activeAt);
         }
 
         var hasSlot = !LoopStopped.IsCancellationRequested && Calls.Count(call => call.IsCanceled) < concurrency;
@@ -29,7 +30,7 @@ internal sealed class ReadActivity
     }
 
     /// <summary>Restarts the poll interval.</summary>
-    public void Touch() => activeAt = Deadline.Now;
+    public void Touch() => activeAt = Environment.TickCount64;
 
     public void BeginRead() => IsReading = true;
 

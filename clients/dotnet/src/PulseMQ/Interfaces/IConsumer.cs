@@ -6,7 +6,10 @@ namespace PulseMQ;
 [SuppressMessage("Naming", "CA1716", Justification = "The names match the released class.")]
 public interface IConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposable, IDisposable
 {
-    /// <summary>Assigns all current partitions of a topic to this consumer.</summary>
+    /// <summary>
+    /// Assigns all partitions of a topic to this consumer. Partitions that are added later are found
+    /// within a minute and read from their beginning, unless you have unassigned any of the topic's.
+    /// </summary>
     Task AssignAsync(string topic, Position from, CancellationToken cancel = default);
 
     /// <summary>Adds a partition to the assignment.</summary>

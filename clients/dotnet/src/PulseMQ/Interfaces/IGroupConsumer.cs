@@ -23,6 +23,7 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// <remarks>
     /// Ack the messages before the next poll. Otherwise it throws <see cref="ErrorKind.Unfinished"/>,
     /// and they are redelivered. Without <c>AutoMark</c>, you have the poll interval to ack them.
+    /// If that error repeats and nothing is acked in between, the next poll waits for up to a second.
     /// </remarks>
     ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default);
@@ -49,8 +50,10 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// this call waits for the other handlers and throws, and the whole batch is redelivered.
     /// </summary>
     /// <remarks>
-    /// A call succeeds once the messages that it has sent are stored. A failed send whose error
-    /// nobody has received counts as the handler's exception.
+    /// A call succeeds once the messages that it has sent are stored. A failed send counts as the
+    /// handler's exception, unless the handler has awaited it and caught the error. A send that is
+    /// canceled before it is buffered always fails the call, because .NET doesn't tell whether a
+    /// canceled task was awaited. Batches shrink if they take over a quarter of the poll interval.
     /// Temporary errors, skipped offsets and deleted topics are only logged. A commit never includes
     /// a running batch. The handler's token is canceled with <c>cancel</c>, when the partition moves
     /// to another consumer, or when a close runs out of time.
@@ -64,7 +67,7 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// <summary>
     /// Finishes one message. The group commits each partition up to its first unacked message, so acks
     /// can come in any order and from any thread. An ack does no I/O. It does nothing if the message
-    /// is already acked, or if its partition has since been revoked, rewound or repositioned.
+    /// is already acked, or if its partition has since been revoked, rewound or truncated.
     /// </summary>
     void Ack(ConsumerRecord record);
 
@@ -84,6 +87,8 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// rebalance callback, it acks nothing. A handler must first ack its own messages.
     /// </summary>
     /// <remarks>
+    /// It first waits for the sends of handlers that have returned. If a loop has exited without acking
+    /// its message, it stores the finished messages and then throws <see cref="ErrorKind.Unfinished"/> once.
     /// After a commit times out on an offline partition, later commits store the offsets of the
     /// healthy partitions and report the timeout without waiting again.
     /// </remarks>

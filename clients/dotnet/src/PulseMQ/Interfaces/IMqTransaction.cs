@@ -8,9 +8,9 @@ namespace PulseMQ;
 public interface IMqTransaction
 {
     /// <summary>
-    /// Adds a message, which cannot have a delay or a delivery time. Messages are buffered until
-    /// the function completes. If a batch fills up (256 KiB), the buffered messages are written
-    /// first, and consumers of their partitions then wait for the transaction to end.
+    /// Adds a message, which cannot have a delay, a delivery time or a custom partitioner. Messages are
+    /// buffered until the function completes. If a batch fills up (256 KiB), the buffered messages are
+    /// written first, and consumers of their partitions then wait for the transaction to end.
     /// </summary>
     Task SendAsync(ProducerRecord record);
 

@@ -25,9 +25,12 @@ public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposab
     /// an outcome. A job whose handler is canceled through the token is released without counting
     /// an attempt. To let running jobs finish instead, close the consumer. A handler's token is
     /// also canceled when its job's lease is lost, or when a close stops waiting for it.
-    /// The ack waits for the handler's sends, and the job is nacked if one fails unobserved.
-    /// If a temporary error ends this call, the worker leaves its group until you read again.
     /// </summary>
+    /// <remarks>
+    /// The ack waits for the handler's sends. The job is nacked if one fails, unless the handler has
+    /// awaited it and caught the error. Temporary errors are only logged. Any other error ends this
+    /// call and the worker. The call returns only after its handlers have.
+    /// </remarks>
     Task HandleAsync(
         Func<QueueMessage, CancellationToken, Task> handler, CancellationToken cancel = default);
 
@@ -60,7 +63,8 @@ public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposab
     /// <summary>
     /// Releases the prefetched jobs, waits for the running ones, and leaves the group. A job that
     /// is still in a handler or loop at the timeout is released without counting an attempt. For
-    /// an unsettled job from <see cref="PollAsync"/>, the attempt counts.
+    /// an unsettled job from <see cref="PollAsync"/>, the attempt counts. A handler that closes
+    /// its own worker must not await the result.
     /// </summary>
     Task CloseAsync(TimeSpan timeout);
 }

@@ -109,24 +109,18 @@ internal sealed class QueueMember
         next?.Applied();
     }
 
-    /// <summary>Keeps the worker in its group only while it can run jobs.</summary>
-    private void FollowApplication()
+    /// <summary>Joins the group, and leaves it once an error has ended the worker.</summary>
+    private void FollowStatus()
     {
-        var absent = Inbox.Status.Failure is not null || Inbox.IsUnattended;
-        if (membership is null && !absent && !closing)
+        var ended = Inbox.Status.Failure is not null;
+        if (membership is null && !ended && !closing)
         {
             membership = new(cluster, join, starts, Assigned, Inbox.Status, groupOutages);
             cluster.Loop.Start(membership.Run);
         }
-        else if (membership is not null && absent)
+        else if (membership is not null && ended)
         {
-            if (Inbox.Status.Failure is null)
-            {
-                cluster.Loop.Warn($"an error ended the handler loop; leaving group {join.Group}");
-            }
-
             Assigned(null);
-            Inbox.Status.DropStaleErrors();
             departure = membership.Leave(false, Deadline.Never);
             membership = null;
         }
@@ -136,7 +130,7 @@ internal sealed class QueueMember
     {
         while (leaving is null)
         {
-            FollowApplication();
+            FollowStatus();
             Inbox.Tick(sessions is [.., { CanShareCredit: true }]);
             foreach (var source in sessions.SelectMany(session => session.Revoked))
             {

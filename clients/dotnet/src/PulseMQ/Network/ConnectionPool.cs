@@ -45,11 +45,12 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         }
     }
 
-    public TimeSpan KeepaliveOf(Lane lane) => keepalives.GetValueOrDefault(lane, options.Keepalive);
+    public TimeSpan KeepaliveOf(Lane lane) =>
+        options.FixedKeepalive ?? keepalives.GetValueOrDefault(lane, options.Keepalive);
 
     /// <summary>
-    /// Shortens a lane's keepalive, so that a dead connection leaves time for three attempts. Never
-    /// use it for the consume lane, because closing that connection ends every worker's leases.
+    /// Shortens a lane's default keepalive, so that a dead connection leaves time for three attempts.
+    /// Never use it for the consume lane, because closing that connection ends every worker's leases.
     /// </summary>
     public void FitKeepalive(Lane lane, TimeSpan limit)
     {

@@ -34,6 +34,8 @@ internal readonly record struct Deadline(TimeSpan At)
 
     public Deadline AtMost(TimeSpan time) => At > Now + time ? After(time) : this;
 
+    public Deadline NoLaterThan(Deadline other) => other.At < At ? other : this;
+
     /// <summary>Waits until a pause ends or this deadline passes.</summary>
     public async Task Sleep(Task pause, CancellationToken cancel = default)
     {

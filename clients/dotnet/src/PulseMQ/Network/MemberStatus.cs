@@ -9,12 +9,11 @@ internal sealed class MemberStatus(Loop loop, Signal polls)
     // At most one error for each partition, and one for the member.
     private readonly List<MqException> unreported = [];
     private Deadline sessionEnd = Deadline.Never;
-    private MqException? lastThrown;
 
     public bool Closed { get; private set; }
 
     /// <summary>Whether the member is a hosted worker, which has no caller to get an error.</summary>
-    public bool InBackground { get; set; }
+    public bool InBackground { get; init; }
 
     public bool HasJoined => sessionEnd != Deadline.Never;
 
@@ -23,12 +22,6 @@ internal sealed class MemberStatus(Loop loop, Signal polls)
 
     /// <summary>The permanent error that has ended the member. It then leaves its group.</summary>
     public MqException? Failure { get; private set; }
-
-    /// <summary>
-    /// Whether a temporary error has ended the handler loop. The member then leaves its group until
-    /// the next poll.
-    /// </summary>
-    public bool Unattended { get; set; }
 
     /// <summary>Returns whether the member keeps trying after an error.</summary>
     public bool Survives(MqException failure) =>
@@ -79,18 +72,6 @@ internal sealed class MemberStatus(Loop loop, Signal polls)
         }
     }
 
-    /// <summary>
-    /// Discards the remaining temporary errors when the member leaves after its handler loop has
-    /// ended. Otherwise, each partition's error would end another loop, long after the fault.
-    /// </summary>
-    public void DropStaleErrors()
-    {
-        if (Unattended)
-        {
-            unreported.RemoveAll(error => error.Temporary);
-        }
-    }
-
     public void Close()
     {
         Closed = true;
@@ -108,21 +89,12 @@ internal sealed class MemberStatus(Loop loop, Signal polls)
         if (unreported is [var first, ..])
         {
             unreported.RemoveAt(0);
-            throw lastThrown = first;
+            throw first;
         }
 
         if (Failure is not null)
         {
             throw new MqException("cannot poll", Failure) { EndedMember = true };
-        }
-    }
-
-    /// <summary>Notes the error that has ended a handler loop, unless the handler threw it.</summary>
-    public void HandlerLoopEnded(MqException error)
-    {
-        lock (loop.Gate)
-        {
-            Unattended |= error is PartitionException || error == lastThrown;
         }
     }
 }

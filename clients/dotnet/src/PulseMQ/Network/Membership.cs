@@ -246,8 +246,15 @@ internal sealed class Membership(
         }
     }
 
-    private bool KeepsTrying(MqException failure) =>
-        !left && (cluster.Retries(failure) || (status.Survives(failure) && status.HasJoined));
+    /// <summary>
+    /// An error from the first join ends the member, so that a mistake is noticed at startup. A hosted
+    /// worker makes that exception only for its credentials.
+    /// </summary>
+    private bool KeepsTrying(MqException failure)
+    {
+        var mayWait = status.HasJoined || (status.InBackground && failure.Code != Code.Unauthenticated);
+        return !left && (cluster.Retries(failure) || (status.Survives(failure) && mayWait));
+    }
 
     private async Task Pause(MqException failure, Backoff backoff, Deadline expiry)
     {

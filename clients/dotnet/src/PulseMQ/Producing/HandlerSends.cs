@@ -8,7 +8,11 @@ internal sealed class HandlerSends
 {
     private static readonly AsyncLocal<HandlerSends?> Ambient = new();
 
-    private List<PendingRecord>? records;
+    // The failed sends, except those whose errors the handler is known to have received.
+    private List<PendingRecord>? failed;
+    private (Action<object> Call, object State)? waiter;
+    private int pending;
+    private bool caughtAny;
     private bool ended;
 
     /// <summary>The call that the running code is part of, if there is one.</summary>
@@ -23,7 +27,10 @@ internal sealed class HandlerSends
     /// <summary>Starts a call, which is ambient until the calling async method returns.</summary>
     public static HandlerSends Begin() => Ambient.Value = new();
 
-    /// <summary>Adds a send, unless the handler has returned. "taken" completes once it is buffered.</summary>
+    /// <summary>
+    /// Adds a send, unless the handler has returned. "taken" completes once it is buffered. The caller
+    /// must hold the producer's gate, so that the send can't end meanwhile.
+    /// </summary>
     public void Add(PendingRecord record, Task taken)
     {
         lock (this)
@@ -33,15 +40,16 @@ internal sealed class HandlerSends
                 return;
             }
 
-            records ??= [];
-            if (records.Count > 0 && records.Count == records.Capacity)
+            if (!record.Task.IsCompleted)
             {
-                // A long call must not keep all of its sends. The spare room keeps these scans rare.
-                records.RemoveAll(IsDone);
-                records.EnsureCapacity(2 * records.Count);
+                record.Call = this;
+                pending++;
+            }
+            else if (!record.Task.IsCompletedSuccessfully)
+            {
+                AddFailure(record);
             }
 
-            records.Add(record);
             if (!taken.IsCompleted)
             {
                 Buffered = Buffered.IsCompleted ? taken : Task.WhenAll(Buffered, taken);
@@ -49,53 +57,108 @@ internal sealed class HandlerSends
         }
     }
 
-    /// <summary>Takes no more sends, and returns whether any of them can still fail the call.</summary>
+    /// <summary>Notes a failed or canceled send. It must be called before the handler can see the result.</summary>
+    public void AddFailure(PendingRecord record)
+    {
+        lock (this)
+        {
+            failed ??= [];
+            if (!ended && failed.Count == failed.Capacity)
+            {
+                // A long call must not keep all of its failures. The spare room keeps these scans rare.
+                DropHandled();
+                failed.EnsureCapacity(2 * failed.Count);
+            }
+
+            failed.Add(record);
+        }
+    }
+
+    /// <summary>Notes that a pending send has its result.</summary>
+    public void SendEnded()
+    {
+        lock (this)
+        {
+            if (--pending == 0)
+            {
+                StopWaiting();
+            }
+        }
+    }
+
+    /// <summary>
+    /// Takes no more sends, and returns whether any of them can still fail the call. An error that
+    /// the application receives later doesn't count as handled.
+    /// </summary>
     public bool End()
     {
         lock (this)
         {
             ended = true;
-            records?.RemoveAll(IsDone);
-            return records?.Count > 0;
+            DropHandled();
+            return pending > 0 || failed?.Count > 0;
         }
     }
 
     /// <summary>
-    /// Waits for the sends after End has returned true. Returns the first error that nobody has
-    /// received, or null if there is none or the wait was canceled.
+    /// Calls back once, when no send is pending or StopWaiting is called. The callback may run under
+    /// another client's gate, so it must only signal.
     /// </summary>
-    public async Task<Exception?> Wait(CancellationToken cancel)
+    public void WhenEnded(Action<object> callback, object state)
     {
-        // Newest first, because the older sends have usually finished by then.
-        for (var i = records!.Count - 1; i >= 0 && !cancel.IsCancellationRequested; i--)
+        lock (this)
         {
-            // Awaiting the task itself would count as receiving its error.
-            if (records[i].Task is { IsCompleted: false } result)
+            waiter = (callback, state);
+            if (pending == 0)
             {
-                await ((Task)Task.WhenAny(result)).WaitAsync(cancel)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                StopWaiting();
             }
         }
+    }
 
-        // Code that is awaiting a failed send may not have resumed yet. A flush waits four times as
-        // long, so it doesn't report the same failure.
-        const int Steps = 5;
-        for (var step = 0; step < Steps && !cancel.IsCancellationRequested && !records.TrueForAll(IsDone); step++)
+    /// <summary>Runs the callback of WhenEnded, unless it has already run.</summary>
+    public void StopWaiting()
+    {
+        lock (this)
         {
-            await Task.Delay(Deadline.Grace / (4 * Steps), CancellationToken.None).ConfigureAwait(false);
+            waiter?.Call(waiter.Value.State);
+            waiter = null;
         }
+    }
 
-        return cancel.IsCancellationRequested ? null : records.Find(record => !IsDone(record)) switch
+    /// <summary>Waits until no send is pending, or until the wait is canceled.</summary>
+    public async Task Wait(CancellationToken cancel)
+    {
+        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        WhenEnded(state => ((TaskCompletionSource)state).SetResult(), done);
+        await done.Task.WaitAsync(cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>
+    /// Returns the error that fails the call, if there is one, once no send is pending. Flush and
+    /// close then don't report the call's failures again.
+    /// </summary>
+    public Exception? TakeError()
+    {
+        failed?.ForEach(record => record.MarkErrorReceived());
+        return failed switch
         {
-            null => null,
-            { Task.IsCanceled: true } => new OperationCanceledException("A send of the handler was canceled."),
-            var failed => failed.Error,
+            null or [] => null,
+            [{ Task.IsCanceled: true }, ..] => new OperationCanceledException("A send of the handler was canceled."),
+            [var first, ..] => first.Error,
         };
     }
 
-    /// <summary>Keeps flush and close from reporting the failures, because they have failed the call.</summary>
-    public void MarkReported() => records!.ForEach(record => record.MarkErrorReceived());
-
-    private static bool IsDone(PendingRecord record) =>
-        record.Task.IsCompletedSuccessfully || record.ErrorReceived;
+    /// <summary>
+    /// Forgets the errors that the handler has received. Task.WhenAll observes every error even if
+    /// nobody awaits it, and throws only the first. So observed errors count once one was thrown.
+    /// </summary>
+    private void DropHandled()
+    {
+        if (failed is not null)
+        {
+            caughtAny = caughtAny || failed.Exists(record => record.ErrorThrown);
+            failed.RemoveAll(record => caughtAny && record.ErrorReceived);
+        }
+    }
 }

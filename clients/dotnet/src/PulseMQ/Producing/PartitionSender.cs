@@ -107,7 +107,11 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                     Renumber();
                 }
 
-                next ??= await buffer.BeginSequence(partition);
+                if ((next ??= await TryBeginSequence()) is null)
+                {
+                    continue;
+                }
+
                 await Pipeline(leader);
                 var failure = batches.FirstOrDefault()?.Failure;
 
@@ -129,6 +133,21 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
         }
 
         running = false;
+    }
+
+    /// <summary>Returns null after a pause if the request for a producer ID should be repeated.</summary>
+    private async Task<Sequence?> TryBeginSequence()
+    {
+        try
+        {
+            return await buffer.BeginSequence(partition);
+        }
+        catch (MqException e)
+            when (e is { Kind: ErrorKind.Refused, Code: not (Code.NotAllowed or Code.Unauthenticated) })
+        {
+            await Pause(e);
+            return null;
+        }
     }
 
     /// <summary>Gives results in the order of the batches; false if no work is left.</summary>

@@ -36,11 +36,20 @@ internal class PendingRecord(ProducerRecord record, int bodySize, Activity? acti
     public Activity? Activity => (Activity?)Task.AsyncState;
     public int Size => bodySize + RecordBatch.RecordOverheadMax;
 
+    /// <summary>The task that the application gets.</summary>
+    public virtual Task<SendResult> Returned => Task;
+
     /// <summary>Why the send failed. Reading it from the task would count as receiving it.</summary>
     public SendException Error => (SendException)storage!;
 
     /// <summary>Whether the application has received the error of this send.</summary>
     public virtual bool ErrorReceived => ObservedTasks.Contains(Task);
+
+    /// <summary>Whether the error was thrown, which shows that the application has awaited it.</summary>
+    public bool ErrorThrown => storage is SendException { StackTrace: not null };
+
+    /// <summary>The handler call that waits for this send, if there is one.</summary>
+    public HandlerSends? Call { get; set; }
 
     public virtual void MarkErrorReceived() => _ = Task.Exception;
 
@@ -92,14 +101,35 @@ internal class PendingRecord(ProducerRecord record, int bodySize, Activity? acti
     {
         Activity?.Stop();
         SetResult(result);
+        Ended();
     }
 
     public void Fail(SendException failure)
     {
         Telemetry.Fail(Activity, failure);
         Activity?.Stop();
-        storage = failure;
-        SetException(failure);
+
+        // Records that fail together must not share an exception, because ErrorThrown is per record.
+        storage = failure.Copy();
+        Call?.AddFailure(this);
+        SetException(Error);
+        Ended();
+    }
+
+    /// <summary>Ends a send that was canceled before the buffer took it.</summary>
+    public void Cancel(CancellationToken cancel)
+    {
+        Activity?.Stop();
+        Call?.AddFailure(this);
+        SetCanceled(cancel);
+        Ended();
+    }
+
+    /// <summary>Runs once the task has completed.</summary>
+    protected virtual void Ended()
+    {
+        Call?.SendEnded();
+        Call = null;
     }
 
     private static long TimeOf(ProducerRecord record) =>
@@ -109,16 +139,29 @@ internal class PendingRecord(ProducerRecord record, int bodySize, Activity? acti
 }
 
 /// <summary>A record whose sender can stop waiting, and so has a task of its own.</summary>
-internal sealed class CancelableRecord(ProducerRecord record, int bodySize, Activity? activity)
-    : PendingRecord(record, bodySize, activity)
+internal sealed class CancelableRecord : PendingRecord
 {
+    private readonly TaskCompletionSource<SendResult> returned = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly CancellationTokenRegistration registration;
     private volatile bool reported;
 
-    public Task Returned { get; set; } = System.Threading.Tasks.Task.CompletedTask;
+    public CancelableRecord(ProducerRecord record, int bodySize, Activity? activity, CancellationToken cancel)
+        : base(record, bodySize, activity) =>
+        registration = cancel.UnsafeRegister(
+            (source, token) => ((TaskCompletionSource<SendResult>)source!).TrySetCanceled(token), returned);
+
+    public override Task<SendResult> Returned => returned.Task;
 
     public override bool ErrorReceived => reported || ObservedTasks.Contains(Returned);
 
     public override void MarkErrorReceived() => reported = true;
+
+    protected override void Ended()
+    {
+        registration.Unregister();
+        returned.TrySetFromTask(Task);
+        base.Ended();
+    }
 }
 
 /// <summary>Records that are sent together, and what has become of the attempts.</summary>

@@ -78,8 +78,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         void Withdraw()
         {
             blocked.Remove(place);
-            record.Activity?.Stop();
-            record.SetCanceled(cancel);
+            record.Cancel(cancel);
             cancel.ThrowIfCancellationRequested();
         }
     }
