@@ -22,7 +22,7 @@ internal static class ConsumerVerbs
         };
         var consumer = client.CreateConsumer(options);
         await consumer.AssignAsync(made.Topic, made.Start);
-        var next = Steps(consumer, () => { }, (_, _) => { });
+        var (next, _) = Steps(consumer, () => { }, (_, _) => { });
         return r => r.Verb switch
         {
             "next" => next(r, Describe),
@@ -59,7 +59,7 @@ internal static class ConsumerVerbs
         var records = new Unacked<ConsumerRecord>(record => record, consumer.Ack);
         var handling = Task.CompletedTask;
         ConsumerRecord last = null!;
-        var next = Steps(consumer, BeforeRead, (record, r) =>
+        var (next, leave) = Steps(consumer, BeforeRead, (record, r) =>
         {
             _ = made["decode"] == "json" ? client.Decode<long>(record) : 0;
             records.Add(last = record, r);
@@ -74,6 +74,7 @@ internal static class ConsumerVerbs
             "seek" => consumer.SeekAsync(r.Partition, r.Offset),
             "pause" => Task.Run(() => consumer.Pause(r.Partition)),
             "resume" => Task.Run(() => consumer.Resume(r.Partition)),
+            "leave" => leave(),
             "poll" => PollGroup(r),
             "ack" => Task.Run(() => Ack([.. r.List("offsets").Select(n => records.Held(r, long.Parse(n, null)))])),
             "commit" => Commit(),
@@ -133,7 +134,7 @@ internal static class ConsumerVerbs
         QueueMessage last = null!;
         var handling = Task.CompletedTask;
         var jobs = new Unacked<QueueMessage>(job => job.Record, job => job.Ack());
-        var next = Steps(consumer, jobs.AckReturned, (job, r) => jobs.Add(last = job, r));
+        var (next, _) = Steps(consumer, jobs.AckReturned, (job, r) => jobs.Add(last = job, r));
         TransactionVerbs.AckLast[made.Target] = (tx, r) => tx.Ack(jobs.Take(last, r));
         return r => (r["as"] ?? r.Verb) switch
         {
@@ -161,25 +162,37 @@ internal static class ConsumerVerbs
             ? throw new InvalidOperationException("the number is negative")
             : Task.Delay(number == 0 ? Timeout.Infinite : 0, stop));
 
-    private static Task Handle(GroupConsumer consumer, Request r) => r["batches"] == "true"
-        ? consumer.HandleBatchesAsync(500, (records, _) => Forward(records, r))
-        : consumer.HandleAsync((record, _) => Forward([record], r));
+    private static Task Handle(GroupConsumer consumer, Request r)
+    {
+        return r["batches"] == "true"
+            ? consumer.HandleBatchesAsync(500, (records, _) => Process(records))
+            : consumer.HandleAsync((record, _) => Process([record]));
+
+        async Task Process(IReadOnlyList<ConsumerRecord> records)
+        {
+            await Forward(records, r);
+            if (r["ack"] == "true")
+            {
+                consumer.Ack(records);
+            }
+        }
+    }
 
     /// <summary>Sends each value, and waits only if the request has "observe".</summary>
     private static async Task Forward(IReadOnlyList<ConsumerRecord> records, Request r)
     {
         foreach (var record in records)
         {
-            Task sent = ProducerVerbs.Producers[r["via"]!].SendAsync(new(r["to"]!, record.Value));
+            var sent = ProducerVerbs.Producers[r["via"]!].SendAsync(new(r["to"]!, record.Value));
             if (r["observe"] == "true")
             {
                 try
                 {
-                    await sent;
+                    await sent.WaitAsync(r.Time("give_up_after") ?? Timeout.InfiniteTimeSpan);
                 }
-                catch (SendException)
+                catch (Exception e) when (e is SendException or TimeoutException)
                 {
-                    // The handler has received the error, and still succeeds.
+                    // The handler still returns normally.
                 }
             }
         }
@@ -227,11 +240,14 @@ internal static class ConsumerVerbs
         }
     }
 
-    /// <summary>Takes one step of the loop at each call; after an error it is begun anew.</summary>
-    private static Step<T> Steps<T>(IAsyncEnumerable<T> items, Action beforeRead, Action<T, Request> received)
+    /// <summary>Next takes one step of a loop. After an error or Leave, it starts a new loop.</summary>
+    private static (Step<T> Next, Func<Task> Leave) Steps<T>(
+        IAsyncEnumerable<T> items, Action beforeRead, Action<T, Request> received)
     {
         var loop = items.GetAsyncEnumerator();
-        return async (request, describe) =>
+        return (Next, Leave);
+
+        async Task<string> Next(Request request, Func<T, string> describe)
         {
             try
             {
@@ -246,11 +262,16 @@ internal static class ConsumerVerbs
             }
             catch (Exception e) when (e is MqException or DeserializationException)
             {
-                await loop.DisposeAsync();
-                loop = items.GetAsyncEnumerator();
+                await Leave();
                 throw;
             }
-        };
+        }
+
+        async Task Leave()
+        {
+            await loop.DisposeAsync();
+            loop = items.GetAsyncEnumerator();
+        }
     }
 
     private static string Describe(ConsumerRecord r)

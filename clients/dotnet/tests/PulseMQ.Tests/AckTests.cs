@@ -123,23 +123,18 @@ internal static class AckTests
         Assert.Equal(0, await test.Committed());
     });
 
-    public static Task RepeatedUnfinishedReadsBackOff() => With(1, 30, async test =>
+    public static Task RepeatedUnfinishedReadsBackOff() => With(1, 1, async test =>
     {
-        await Check(test.Join());
-        await Check(test.Client.CreateQueueConsumer("q", ["t"]));
+        var group = test.Join();
+        await AssertUnfinished(group.CountAsync().AsTask());
+        var start = Deadline.Now;
+        for (var i = 0; i < 7; i++)
+        {
+            await AssertUnfinished(group.CountAsync().AsTask());
+        }
 
         // The six pauses are at least 10, 20, 40, 80, 160 and 320 ms.
-        static async Task Check<T>(IAsyncEnumerable<T> items)
-        {
-            await AssertUnfinished(items.CountAsync().AsTask());
-            var start = Deadline.Now;
-            for (var i = 0; i < 7; i++)
-            {
-                await AssertUnfinished(items.CountAsync().AsTask());
-            }
-
-            Assert.True(Deadline.Now - start >= TimeSpan.FromMilliseconds(630), "expected the reads to back off");
-        }
+        Assert.True(Deadline.Now - start >= TimeSpan.FromMilliseconds(630), "expected the reads to back off");
     });
 
     public static Task InManualModeAHandlersAckIsCommitted() => With(1, 1, async test =>

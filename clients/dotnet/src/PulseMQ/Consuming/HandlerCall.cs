@@ -32,16 +32,6 @@ internal sealed class HandlerCall(OwnedPartition owned, List<ConsumerRecord> rec
     /// <summary>Whether the call's success would still finish its records.</summary>
     public bool Counts => !IsCanceled && !owned.NeedsRewind && owned.Moves == moves;
 
-    /// <summary>The first record that no commit may pass while the call's sends are pending.</summary>
-    public Place? Held { get; set; }
-
-    /// <summary>The call's entry in its partition's Sending list, while it is in that list.</summary>
-    public LinkedListNode<HandlerCall>? Sending { get; set; }
-
-    public void Cancel()
-    {
-        // CancelAsync runs the application's callbacks on another thread.
-        Loop.Forget(canceled.CancelAsync());
-        Sends?.StopWaiting();
-    }
+    // CancelAsync runs the application's callbacks on another thread.
+    public void Cancel() => Loop.Forget(canceled.CancelAsync());
 }

@@ -17,10 +17,11 @@ internal sealed class HandlerLoop(
     Func<IReadOnlyList<ConsumerRecord>, CancellationToken, Task> handler)
 {
     // The calls whose sends have ended. The producers' buffers bound their number.
-    private readonly Channel<HandlerCall> sent = Channel.CreateUnbounded<HandlerCall>(new() { SingleReader = true });
+    private readonly Channel<LinkedListNode<SendingCall>> sent =
+        Channel.CreateUnbounded<LinkedListNode<SendingCall>>(new() { SingleReader = true });
     private Exception? failure;
 
-    private Action<object> OnSent => field ??= call => sent.Writer.TryWrite((HandlerCall)call);
+    private Action<object> OnSent => field ??= call => sent.Writer.TryWrite((LinkedListNode<SendingCall>)call);
 
     public async Task Run(CancellationToken cancel)
     {
@@ -155,8 +156,7 @@ internal sealed class HandlerLoop(
         {
             if (sending && !call.IsCanceled)
             {
-                handout.AwaitSends(call);
-                sends.WhenEnded(OnSent, call);
+                sends.WhenEnded(OnSent, handout.AwaitSends(call));
             }
 
             handout.EndCall(call, succeeded);
@@ -167,12 +167,12 @@ internal sealed class HandlerLoop(
     {
         // Sends end a batch at a time, so their calls share one turn at the gate.
         const int CallsMax = 1024;
-        List<(HandlerCall Call, bool Stored)> ended = [];
+        List<(LinkedListNode<SendingCall> Call, bool Stored)> ended = [];
         while (await sent.Reader.WaitToReadAsync(CancellationToken.None))
         {
             while (ended.Count < CallsMax && sent.Reader.TryRead(out var call))
             {
-                ended.Add((call, !call.IsCanceled && CheckSends(call, stop, cancel)));
+                ended.Add((call, !call.Value.Sends.IsAbandoned && CheckSends(call.Value, stop, cancel)));
             }
 
             lock (cluster.Loop.Gate)
@@ -185,9 +185,9 @@ internal sealed class HandlerLoop(
     }
 
     /// <summary>Returns whether a call's sends are stored, and otherwise fails the loop.</summary>
-    private bool CheckSends(HandlerCall call, CancellationTokenSource stop, CancellationToken cancel)
+    private bool CheckSends(SendingCall call, CancellationTokenSource stop, CancellationToken cancel)
     {
-        if (call.Sends!.TakeError() is not { } error)
+        if (call.Sends.TakeError() is not { } error)
         {
             return true;
         }

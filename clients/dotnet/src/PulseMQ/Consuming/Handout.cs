@@ -161,12 +161,12 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     }
 
     /// <summary>Keeps commits from passing a call's records while its sends are pending.</summary>
-    public void AwaitSends(HandlerCall call)
+    public LinkedListNode<SendingCall> AwaitSends(HandlerCall call)
     {
         var first = call.Owned.Open.FirstFrom(call.FirstOffset);
-        call.Held = call.Counts && first?.Offset < call.NextOffset ? first : null;
-        call.Sending = call.Owned.Sending.AddLast(call);
+        var held = call.Counts && first?.Offset < call.NextOffset ? first : null;
         sending++;
+        return call.Owned.Sending.AddLast(new SendingCall(call.Owned, call.Sends!, call.FirstOffset, held));
     }
 
     /// <summary>Frees a partition for its next call, because the handler has returned or thrown.</summary>
@@ -199,13 +199,12 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     }
 
     /// <summary>Lets commits pass a call's records if its sends are stored, and otherwise gives them back.</summary>
-    public void EndSends(HandlerCall call, bool stored)
+    public void EndSends(LinkedListNode<SendingCall> call, bool stored)
     {
-        var owned = call.Owned;
-        owned.Sending.Remove(call.Sending!);
-        call.Sending = null;
+        var owned = call.Value.Owned;
+        owned.Sending.Remove(call);
         sending--;
-        if (!stored && call.Held is { } held)
+        if (!stored && call.Value.Held is { } held)
         {
             owned.FailedAt = OwnedPartition.Earlier(held, owned.FailedAt);
         }
@@ -217,15 +216,21 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     /// <summary>Waits for the sends of the calls that have returned by now.</summary>
     public async ValueTask SendsEnded(CancellationToken cancel)
     {
-        Stack<HandlerCall> calls;
+        List<LinkedListNode<SendingCall>> calls = [];
         lock (loop.Gate)
         {
-            calls = new(sending == 0 ? [] : offsets.Owned.Values.SelectMany(owned => owned.Sending));
+            foreach (var owned in offsets.Owned.Values.Where(each => each.Sending.Count > 0))
+            {
+                for (var call = owned.Sending.Last; call is not null; call = call.Previous)
+                {
+                    calls.Add(call);
+                }
+            }
         }
 
-        while (calls.TryPop(out var call))
+        foreach (var call in calls)
         {
-            await fetcher.Changed.Until(() => call.Sending is null, cancel: cancel).ConfigureAwait(false);
+            await fetcher.Changed.Until(() => call.List is null, cancel: cancel).ConfigureAwait(false);
         }
     }
 
@@ -260,9 +265,10 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
     /// <summary>Cancels the calls, because a close has stopped waiting for them.</summary>
     public void GiveUp()
     {
-        foreach (var call in Activity.Calls.Concat(offsets.Owned.Values.SelectMany(owned => owned.Sending)))
+        // The calls of partitions that are no longer owned were canceled when those were lost.
+        foreach (var owned in offsets.Owned.Values)
         {
-            call.Cancel();
+            owned.CancelCalls();
         }
 
         Loop.Forget(gaveUp.CancelAsync());
@@ -396,6 +402,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
 
         leftOpen = null;
         lastPolled.Clear();
+        Open.Backoff.StartRead();
         Activity.Touch();
         fetcher.Changed.Pulse();
         if (unfinished is not null)

@@ -46,7 +46,7 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
     public HandlerCall? Call { get; set; }
 
     /// <summary>The calls whose handlers have returned, and whose sends have not ended.</summary>
-    public LinkedList<HandlerCall> Sending { get; } = [];
+    public LinkedList<SendingCall> Sending { get; } = [];
 
     /// <summary>The first record of a call whose send has failed, until the partition is rewound to it.</summary>
     public Place? FailedAt { get; set; }
@@ -191,6 +191,23 @@ internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
         Given = to.Offset < Given.Offset ? to : Given;
         Processed = to.Offset < Processed.Offset ? to : Processed;
         Moves++;
+    }
+
+    /// <summary>Returns the first offsets of the calls whose results still count.</summary>
+    public IEnumerable<long> LiveCalls()
+    {
+        var sending = Sending.Where(call => !call.Sends.IsAbandoned).Select(call => call.FirstOffset);
+        return Call is { IsCanceled: false } running ? sending.Append(running.FirstOffset) : sending;
+    }
+
+    /// <summary>Cancels the running call, and stops waiting for the sends of the others.</summary>
+    public void CancelCalls()
+    {
+        Call?.Cancel();
+        foreach (var call in Sending)
+        {
+            call.Sends.Abandon();
+        }
     }
 
     /// <summary>Counts a gap as processed as soon as the records before it are.</summary>

@@ -129,8 +129,7 @@ internal sealed class StreamMember(
     private void Lose(OwnedPartition owned)
     {
         owned.Lost = true;
-        owned.Call?.Cancel();
-        owned.Sending.ToList().ForEach(call => call.Cancel());
+        owned.CancelCalls();
         fetcher.Remove(owned.Partition);
         fetcher.Changed.Pulse();
     }
@@ -224,18 +223,15 @@ internal sealed class StreamMember(
 
     private void CancelCalls(Partition partition)
     {
-        var calls = LiveCalls(offsets.Owned[partition]).ToList();
-        if (calls.Count > 0)
+        var owned = offsets.Owned[partition];
+        if (owned.LiveCalls().Any())
         {
             cluster.Loop.Warn(
                 $"a handler of group {join.Group} did not return in time; the next consumer of "
-                + $"{partition} repeats its messages from offset {calls.Min(call => call.FirstOffset)}");
-            calls.ForEach(call => call.Cancel());
+                + $"{partition} repeats its messages from offset {owned.LiveCalls().Min()}");
+            owned.CancelCalls();
         }
     }
-
-    private static IEnumerable<HandlerCall> LiveCalls(OwnedPartition owned) =>
-        owned.Sending.Append(owned.Call).OfType<HandlerCall>().Where(call => !call.IsCanceled);
 
     /// <summary>
     /// A rebalance waits for open records and transactions, but closing does not. In manual mode, a
@@ -245,7 +241,7 @@ internal sealed class StreamMember(
     {
         var owned = offsets.Owned[partition];
         var open = options is { AutoMark: false, OnRevoked: not null } ? handout.InLastPoll(owned) : owned.IsBusy;
-        return LiveCalls(owned).Any() || (closeBy is null && (open || owned.Staged is not null));
+        return owned.LiveCalls().Any() || (closeBy is null && (open || owned.Staged is not null));
     }
 
     private bool IsAssigned(Ownership ownership) =>

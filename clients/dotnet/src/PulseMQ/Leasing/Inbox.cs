@@ -20,7 +20,6 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     // Jobs that have outlasted the handle timeout, until their handler or loop moves on.
     private readonly HashSet<QueueMessage> hung = [];
-    private readonly UnfinishedBackoff unfinished = new();
     private long polled;
     private int sending;
 
@@ -87,13 +86,40 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         arrived.Pulse();
     }
 
-    public ValueTask<List<QueueMessage>> Poll(int max, Deadline deadline, CancellationToken cancel)
+    public async ValueTask<List<QueueMessage>> Poll(
+        int max, Deadline deadline, CancellationToken cancel)
     {
         cancel.ThrowIfCancellationRequested();
         List<QueueMessage> messages = [];
+        var wanted = Math.Min(max, PolledMax);
         lock (loop.Gate)
         {
-            return Take(messages, max) ? new(messages) : Wait(max, deadline, cancel);
+            if (Take(messages, max))
+            {
+                return messages;
+            }
+
+            polled += wanted;
+            Changed.Pulse();
+        }
+
+        try
+        {
+            await arrived.Until(Served, deadline, cancel).ConfigureAwait(false);
+            return messages;
+        }
+        finally
+        {
+            lock (loop.Gate)
+            {
+                polled -= messages.Count == 0 ? wanted : 0;
+            }
+        }
+
+        bool Served()
+        {
+            polled -= Take(messages, max) ? wanted : 0;
+            return messages.Count > 0;
         }
     }
 
@@ -160,7 +186,6 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
                     "before the next read",
                     "Add job.Ack() after your work, or use worker.HandleAsync");
                 Pass(job, Settlement.Nack, error.Message);
-                unfinished.Failed(error);
                 throw error;
             }
 
@@ -423,51 +448,14 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
             Pace.Finished(message.Record.Value?.Length ?? 0, message.ArrivedAt, Deadline.Now);
         }
 
-        if (outcome == Settlement.Ack)
-        {
-            unfinished.Reset();
-        }
-
         Changed.Pulse();
         message.Outcome ??= outcome;
-    }
-
-    /// <summary>Waits for jobs, and raises the demand meanwhile. The caller must hold the gate.</summary>
-    private async ValueTask<List<QueueMessage>> Wait(int max, Deadline deadline, CancellationToken cancel)
-    {
-        List<QueueMessage> messages = [];
-        var wanted = Math.Min(max, PolledMax);
-        polled += wanted;
-        Changed.Pulse();
-        try
-        {
-            // Nothing signals the end of a pause, so the first wait ends with it.
-            if (!await arrived.Until(Served, deadline.NoLaterThan(unfinished.End), cancel).ConfigureAwait(false))
-            {
-                await arrived.Until(Served, deadline, cancel).ConfigureAwait(false);
-            }
-
-            return messages;
-        }
-        finally
-        {
-            lock (loop.Gate)
-            {
-                polled -= messages.Count == 0 ? wanted : 0;
-            }
-        }
-
-        bool Served()
-        {
-            polled -= Take(messages, max) ? wanted : 0;
-            return messages.Count > 0;
-        }
     }
 
     private bool Take(List<QueueMessage> messages, int max)
     {
         Status.ThrowPending();
-        if (Status.SessionExpired || unfinished.IsPausing)
+        if (Status.SessionExpired)
         {
             return false;
         }

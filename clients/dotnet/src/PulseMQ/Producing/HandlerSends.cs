@@ -24,6 +24,9 @@ internal sealed class HandlerSends
     /// </summary>
     public Task Buffered { get; private set; } = Task.CompletedTask;
 
+    /// <summary>Whether the consumer has stopped waiting for the sends, so the call finishes nothing.</summary>
+    public bool IsAbandoned { get; private set; }
+
     /// <summary>Starts a call, which is ambient until the calling async method returns.</summary>
     public static HandlerSends Begin() => Ambient.Value = new();
 
@@ -81,7 +84,7 @@ internal sealed class HandlerSends
         {
             if (--pending == 0)
             {
-                StopWaiting();
+                Notify();
             }
         }
     }
@@ -101,7 +104,7 @@ internal sealed class HandlerSends
     }
 
     /// <summary>
-    /// Calls back once, when no send is pending or StopWaiting is called. The callback may run under
+    /// Calls back once, when no send is pending or the call is abandoned. The callback may run under
     /// another client's gate, so it must only signal.
     /// </summary>
     public void WhenEnded(Action<object> callback, object state)
@@ -111,18 +114,17 @@ internal sealed class HandlerSends
             waiter = (callback, state);
             if (pending == 0)
             {
-                StopWaiting();
+                Notify();
             }
         }
     }
 
-    /// <summary>Runs the callback of WhenEnded, unless it has already run.</summary>
-    public void StopWaiting()
+    public void Abandon()
     {
         lock (this)
         {
-            waiter?.Call(waiter.Value.State);
-            waiter = null;
+            IsAbandoned = true;
+            Notify();
         }
     }
 
@@ -147,6 +149,12 @@ internal sealed class HandlerSends
             [{ Task.IsCanceled: true }, ..] => new OperationCanceledException("A send of the handler was canceled."),
             [var first, ..] => first.Error,
         };
+    }
+
+    private void Notify()
+    {
+        waiter?.Call(waiter.Value.State);
+        waiter = null;
     }
 
     /// <summary>

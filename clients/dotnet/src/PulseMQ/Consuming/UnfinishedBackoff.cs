@@ -1,4 +1,4 @@
-namespace PulseMQ.Network;
+namespace PulseMQ.Consuming;
 
 /// <summary>
 /// Delays the reads of an application that catches Unfinished and reads again without acking, which
@@ -7,6 +7,7 @@ namespace PulseMQ.Network;
 internal sealed class UnfinishedBackoff
 {
     private Backoff? backoff;
+    private TimeSpan? nextPause;
 
     /// <summary>When the current or last pause ends.</summary>
     public Deadline End { get; private set; }
@@ -15,10 +16,19 @@ internal sealed class UnfinishedBackoff
 
     public void Failed(MqException error)
     {
-        End = backoff is null ? default : Deadline.After(backoff.Next(error));
+        nextPause = backoff?.Next(error);
         backoff ??= Backoff.Retry();
     }
 
-    /// <summary>Notes that a message is finished.</summary>
-    public void Reset() => backoff = null;
+    /// <summary>Starts the pause that the last error has caused, if there is one.</summary>
+    public void StartRead()
+    {
+        if (nextPause is { } pause)
+        {
+            (End, nextPause) = (Deadline.After(pause), null);
+        }
+    }
+
+    /// <summary>Notes that a record is finished.</summary>
+    public void Reset() => (backoff, nextPause) = (null, null);
 }
