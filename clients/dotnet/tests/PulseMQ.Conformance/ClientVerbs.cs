@@ -19,11 +19,11 @@ internal sealed class ClientVerbs(MqClient client)
         var options = new ClientOptions
         {
             ConnectTimeout = r.Time("timeout") ?? new ClientOptions().ConnectTimeout,
-            Keepalive = r.Time("keepalive") ?? new ClientOptions().Keepalive,
             RequestTimeout = r.Time("request_timeout") ?? new ClientOptions().RequestTimeout,
             Tls = tls.CaFile is null ? null : tls,
             Credentials = user ?? token,
         };
+        options = r.Time("keepalive") is { } keepalive ? options with { Keepalive = keepalive } : options;
         return MqClient.ConnectAsync(r["brokers"]!, options);
     }
 
