@@ -264,7 +264,6 @@ public sealed partial class Admin
                 catch (MqException e) when (e.Retriable && !deadline.Passed)
                 {
                     await cluster.LearnBrokers();
-                    cluster.Pool.Widen();
                     await Task.Delay(deadline.AtMost(backoff.Next(e)).Timeout, cancel);
                 }
             }

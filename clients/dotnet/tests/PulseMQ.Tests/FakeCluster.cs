@@ -23,7 +23,7 @@ internal sealed class FakeCluster : IDisposable
     {
         listeners = [.. Enumerable.Range(0, brokers).Select(_ => new TcpListener(IPAddress.Loopback, 0))];
         On<HelloRequest>(request => request.Respond(Hello(request.Node)));
-        On<MetadataRequest>(r => r.Respond(Metadata(r.Frame.As<MetadataRequest>().Names)));
+        On<MetadataRequest>(request => request.Respond(Metadata(request)));
         On<PingRequest>(request => request.Respond(Empty<PingResponse>()));
         On<InitProducerRequest>(request => request.Respond(Empty<InitProducerResponse>()));
         for (var node = 1u; node <= listeners.Length; node++)
@@ -33,9 +33,11 @@ internal sealed class FakeCluster : IDisposable
         }
     }
 
+    /// <summary>The leader of all partitions. Its epoch is also the metadata's.</summary>
     public (uint Node, int Epoch) Leader { get; set; } = (1, 1);
 
-    public uint FailureTimeoutMs { get; init; }
+    /// <summary>The nodes that the metadata lists as silent.</summary>
+    public uint[] Silent { get; set; } = [];
 
     /// <summary>Returns a structure whose fields are all zero or empty.</summary>
     public static T Empty<T>()
@@ -70,26 +72,30 @@ internal sealed class FakeCluster : IDisposable
         },
     };
 
-    private MetadataTopic Topic(string name)
+    /// <summary>Returns the response to a METADATA request. The only topic that is found by ID is "t".</summary>
+    public MetadataResponse Metadata(Request received)
+    {
+        var (request, leader) = (received.Frame.As<MetadataRequest>(), Leader);
+        return Empty<MetadataResponse>() with
+        {
+            MetadataEpoch = (ulong)leader.Epoch,
+            Brokers = [.. Enumerable.Range(1, listeners.Length).Select(node => Broker((uint)node))],
+            Topics = [.. request.Names.Concat(request.Ids.Take(1).Select(_ => "t")).Select(name => Topic(name, leader))],
+            SilentNodes = Silent,
+        };
+    }
+
+    private static MetadataTopic Topic(string name, (uint Node, int Epoch) leader)
     {
         var partition = new MetadataPartition
         {
-            Leader = Leader.Node,
-            LeaderEpoch = Leader.Epoch,
+            Leader = leader.Node,
+            LeaderEpoch = leader.Epoch,
             Replicas = [1, 2],
         };
         MetadataPartition[] partitions = [.. Enumerable.Repeat(partition, 8)];
         return new() { Error = Ok, Name = name, TopicId = TopicId, Partitions = partitions };
     }
-
-    private MetadataResponse Metadata(IEnumerable<string> names) => Empty<MetadataResponse>() with
-    {
-        // Tests of hints need metadata whose version stays the same.
-        MetadataEpoch = FailureTimeoutMs > 0 ? (ulong)Leader.Epoch : 0,
-        FailureTimeoutMs = FailureTimeoutMs,
-        Brokers = [.. Enumerable.Range(1, listeners.Length).Select(node => Broker((uint)node))],
-        Topics = [.. names.Select(Topic)],
-    };
 
     private MetadataBroker Broker(uint node) => new()
     {

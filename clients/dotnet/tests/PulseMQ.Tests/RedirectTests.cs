@@ -33,7 +33,7 @@ internal static class RedirectTests
         Assert.Equal(1u, await Leader(cluster));
     });
 
-    public static Task AClientAsksAnotherNodeWhileItDials() => Run(async (fake, cluster) =>
+    public static Task AClientLeavesALeaderThatItIsStillDialing() => Run(async (fake, cluster) =>
     {
         fake.On<HelloRequest>(request =>
         {
@@ -42,9 +42,10 @@ internal static class RedirectTests
                 request.Respond(FakeCluster.Hello(2));
             }
         });
+        (await cluster.Pool.To(1, Lane.Produce)).Close(new IOException("the node has stopped"));
+        var leader = Leader(cluster);
         fake.Leader = (2, 2);
-        (await cluster.Pool.Any()).Close(new IOException("the node has stopped"));
-        Assert.Equal(2u, await Leader(cluster));
+        Assert.Equal(2u, await leader);
     });
 
     public static Task ARedirectEndsTheReconnectBackoff() => Run(async (fake, cluster) =>
@@ -55,6 +56,15 @@ internal static class RedirectTests
         fake.On<HelloRequest>(request => request.Respond(FakeCluster.Hello(request.Node)));
         await Recover(cluster, Redirect(2, 3));
         Assert.Equal(2u, await Leader(cluster));
+    });
+
+    public static Task LookupsLeaveASeedThatKeepsClosingTheirConnection() => Run(async (_, cluster) =>
+    {
+        for (var attempt = 1; await cluster.Pool.Any() is { Hello.NodeId: 1 } seed; attempt++)
+        {
+            Assert.True(attempt < 200, "expected a connection to node 2");
+            seed.Close(MqException.Closed("connection"));
+        }
     });
 
     internal static Failure Redirect(uint node, int epoch) => Error(Code.NotLeader) with

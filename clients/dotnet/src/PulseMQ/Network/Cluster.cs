@@ -22,7 +22,7 @@ internal sealed class Cluster
         TransactionNames = new(this);
         Producers = new(this);
         Loop.Start(Pool.Supervise);
-        Loop.Start(new Failover(Pool, Metadata).Watch);
+        Loop.Start(new LeaderWatch(Pool, Metadata).Run);
     }
 
     public ClientOptions Options { get; }
@@ -48,12 +48,6 @@ internal sealed class Cluster
         if (!dialing.IsCompleted)
         {
             Loop.Forget(dialing);
-            if (Pool.MayBeDown(node, lane))
-            {
-                Loop.Forget(Metadata.RefreshWithout(node, topic.Name));
-            }
-
-            Loop.Forget(Metadata.Silence.SuspectIfSlow(node, dialing));
             await Metadata.WaitUnlessMoved(partition, dialing);
         }
 

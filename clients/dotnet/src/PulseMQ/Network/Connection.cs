@@ -40,8 +40,7 @@ internal sealed class Connection
     private long inWindowBytes;
     private ulong ids;
     private long heard = Environment.TickCount64;
-    private int silentTicks;
-    private bool wasHeard = true;
+    private long reads; // how often data has arrived
     private bool downloading; // bytes of a frame have arrived, and the rest has not
     private bool uploading; // a CREDIT has arrived: that is how a broker reports a slow upload
     private long traffic; // payload bytes of all received frames and completed requests
@@ -64,15 +63,6 @@ internal sealed class Connection
 
     public bool IsOpen => !Ended.IsCompleted;
 
-    /// <summary>Whether no request or subscription is waiting for the broker.</summary>
-    public bool IsIdle => pending.Count == 0 && subscriptions.Count == 0;
-
-    /// <summary>How often CountSilence was called since the broker was last heard.</summary>
-    public int SilentTicks => Volatile.Read(ref silentTicks);
-
-    /// <summary>Whether data has arrived since the last call of TakeHeard.</summary>
-    public bool WasHeard => Volatile.Read(ref wasHeard);
-
     /// <summary>
     /// Sends a request, in the order of the calls. An answer of several frames needs "last", which
     /// sees each and says whether it is the end. The connection takes ownership of "pooledTail".
@@ -81,7 +71,8 @@ internal sealed class Connection
         Action<Writer> request,
         uint waitMs = 0,
         Func<T, bool>? last = null,
-        ArraySegment<byte> pooledTail = default)
+        ArraySegment<byte> pooledTail = default,
+        bool isWatch = false)
         where T : IMessage<T>
         {
         if (!IsOpen)
@@ -90,7 +81,7 @@ internal sealed class Connection
         }
 
         var result = new TaskCompletionSource<T>();
-        var frame = Frame.Of(T.Command, ++ids, request) with { PooledTail = pooledTail };
+        var frame = Frame.Of(T.Command, ++ids, request) with { PooledTail = pooledTail, IsWatch = isWatch };
         var timeout = requestTimeout + TimeSpan.FromMilliseconds(waitMs);
         pending[frame.Id] = new(Take, result.SetException, timeout, traffic);
         if (frame.Is<HelloRequest>() || frame.Is<AuthRequest>() || frame.Is<PingRequest>())
@@ -145,12 +136,6 @@ internal sealed class Connection
     public void Credit(CreditRequest credit) =>
         outgoing.Writer.TryWrite(Frame.Of(CreditRequest.Command, ++ids, credit.Write));
 
-    public int CountSilence() => Interlocked.Increment(ref silentTicks);
-
-    public void ResetSilence() => Volatile.Write(ref silentTicks, 0);
-
-    public bool TakeHeard() => Interlocked.Exchange(ref wasHeard, false);
-
     public Task Ping() => Call<PingResponse>(new PingRequest { Opaque = 0 }.Write);
 
     /// <summary>Pings a silent broker; ends if it stays silent or owes an answer.</summary>
@@ -169,6 +154,30 @@ internal sealed class Connection
         {
             Close(new TimeoutException("the broker did not respond in time"));
         }
+    }
+
+    /// <summary>Closes the connection to a silent broker as if it had broken.</summary>
+    public void GiveUp() =>
+        Close(new TimeoutException("the broker stopped responding while other nodes still respond"));
+
+    /// <summary>Sends a PING, and gives up unless something arrives within 1.5 seconds.</summary>
+    public async Task GiveUpUnlessHeard()
+    {
+        // The time is counted in steps, so that a pause of this process uses up only one of them.
+        const int Steps = 6;
+        const int StepMs = 250;
+        var before = Volatile.Read(ref reads);
+        Loop.Forget(Ping());
+        for (var step = 0; step < Steps; step++)
+        {
+            await Task.Delay(StepMs);
+            if (Volatile.Read(ref reads) != before)
+            {
+                return;
+            }
+        }
+
+        GiveUp();
     }
 
     public void Close(Exception cause)
@@ -207,8 +216,13 @@ internal sealed class Connection
     {
         while (behindWindow.TryPeek(out var next) && (inWindow.Count == 0 || Fits(next)))
         {
-            inWindow[next.Id] = next.Size;
-            inWindowBytes += next.Size;
+            // A watch that stayed in the window would delay a batch that needs all of it.
+            if (!next.IsWatch)
+            {
+                inWindow[next.Id] = next.Size;
+                inWindowBytes += next.Size;
+            }
+
             outgoing.Writer.TryWrite(behindWindow.Dequeue());
         }
     }
@@ -278,8 +292,7 @@ internal sealed class Connection
         Action alive = () =>
         {
             Volatile.Write(ref heard, Environment.TickCount64);
-            ResetSilence();
-            Volatile.Write(ref wasHeard, true);
+            Interlocked.Increment(ref reads);
             Volatile.Write(ref downloading, true);
         };
         while (IsOpen)

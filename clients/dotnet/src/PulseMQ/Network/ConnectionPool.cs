@@ -16,11 +16,15 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
 {
     private const uint AnyNode = 0;
 
+    /// <summary>How long after a rejected login the watches open no connection.</summary>
+    private static readonly TimeSpan RejectionPause = TimeSpan.FromMinutes(1);
+
     private readonly Dialer dialer = new(loop, options);
     private readonly Dictionary<(uint Node, Lane Lane), Slot> slots = [];
     private readonly Dictionary<uint, Address> answeredAt = [];
     private readonly Signal backoffEnded = new(loop);
     private readonly Dictionary<Lane, TimeSpan> keepalives = [];
+    private Deadline rejectedUntil;
 
     public bool Closed { get; private set; }
 
@@ -28,7 +32,8 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
 
     public Dictionary<uint, Address> Advertised { get; } = [];
 
-    public Silence Silence { get; } = new();
+    /// <summary>The connections of the working watches, the one with the newest metadata first.</summary>
+    public List<Connection> Watched { get; set; } = [];
 
     public List<Connection> Open => [.. slots.Values.Select(s => s.Open).OfType<Connection>()];
 
@@ -58,15 +63,6 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         keepalives[lane] = new(Math.Min(KeepaliveOf(lane).Ticks, fitting));
     }
 
-    /// <summary>Connects to one more broker: the one that is asked may be cut off.</summary>
-    public void Widen()
-    {
-        if (Advertised.Count > 1)
-        {
-            Loop.Forget(To(Advertised.Keys.Shuffle().First(), Lane.Produce));
-        }
-    }
-
     /// <summary>
     /// Ends the reconnect backoff of a node that has become a leader, and so must be running.
     /// </summary>
@@ -80,31 +76,29 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         backoffEnded.Pulse();
     }
 
-    /// <summary>
-    /// Returns whether a node that is being dialed has lost this connection, or has none at all.
-    /// </summary>
-    public bool MayBeDown(uint node, Lane lane) =>
-        SlotOf(node, lane).WasOpen || !Open.Exists(each => each.Hello.NodeId == node);
-
-    /// <summary>Returns an open connection if there is one. A silent node is the last resort.</summary>
+    /// <summary>Returns an open connection if there is one, preferably a watch's.</summary>
     public Task<Connection> Any()
     {
-        var node = Connected().OrderBy(IsSilent).FirstOrDefault(AnyNode);
-        if (node == AnyNode)
+        if (Watched.Find(each => each.IsOpen) is { } watched)
+        {
+            return Task.FromResult(watched);
+        }
+
+        var node = Connected().FirstOrDefault(AnyNode);
+        if (node == AnyNode && Advertised.Count > 1)
         {
             // The first seed may be a node that has just sent this client away.
-            Widen();
+            Loop.Forget(To(Advertised.Keys.Shuffle().First(), Lane.Produce));
         }
 
         return To(node, Lane.Produce);
     }
 
-    /// <summary>Returns a connection to another node, preferably one that is not silent. The cluster must have one.</summary>
-    public Task<Connection> AnyBut(uint node)
-    {
-        var others = Connected().Concat(Advertised.Keys.Shuffle()).Where(each => each != node);
-        return To(others.OrderBy(IsSilent).First(), Lane.Produce);
-    }
+    /// <summary>Returns a connection for a watch, which must not keep trying rejected credentials.</summary>
+    public Task<Connection> ToUnlessRejected(uint node) =>
+        rejectedUntil.Passed || SlotOf(node, Lane.Produce).Open is not null
+            ? To(node, Lane.Produce)
+            : throw new MqException(Code.Unauthenticated, "the last login was rejected");
 
     public Task<Connection> To(uint node, Lane lane)
     {
@@ -128,12 +122,11 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         Open.ForEach(connection => connection.Close(MqException.Closed("client")));
     }
 
-    private IEnumerable<uint> Connected() =>
+    /// <summary>Returns the nodes that have a connection for producing, in random order.</summary>
+    public IEnumerable<uint> Connected() =>
         slots.Where(s => s.Key.Lane == Lane.Produce && s.Value.Open is not null)
             .Select(s => s.Key.Node)
             .Shuffle();
-
-    private bool IsSilent(uint node) => Silence.IsSilent(node, Open);
 
     private Slot SlotOf(uint node, Lane lane) =>
         slots.GetValueOrDefault((node, lane)) ?? (slots[(node, lane)] = new());
@@ -156,10 +149,16 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
             {
                 var connection = Admit(await dialer.Dial(address), node, lane);
                 slot.Backoff.Reset();
+                rejectedUntil = default;
                 return connection;
             }
             catch (MqException e)
             {
+                if (e.Code == Code.Unauthenticated)
+                {
+                    rejectedUntil = Deadline.After(RejectionPause);
+                }
+
                 // A refused login says more than an address where nobody listens.
                 failure = failure is { Retriable: true }
                     ? new(failure.Message, e)
@@ -201,7 +200,6 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
             return earlier;
         }
 
-        slot.WasOpen = true;
         return slot.Open = connection;
     }
 
@@ -209,7 +207,6 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
     {
         public Backoff Backoff { get; } = Backoff.Reconnect();
         public Deadline NotBefore { get; set; }
-        public bool WasOpen { get; set; }
         public Task<Connection>? Dialing { get; set; }
         public Connection? Open { get => field is { IsOpen: true } ? field : null; set; }
     }

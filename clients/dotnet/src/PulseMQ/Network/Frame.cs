@@ -18,6 +18,9 @@ internal readonly record struct Frame(int Command, ulong Id, ReadOnlyMemory<byte
     /// </summary>
     public ArraySegment<byte> PooledTail { get; init; }
 
+    /// <summary>Whether this is a METADATA request that waits at the broker for a leader change.</summary>
+    public bool IsWatch { get; init; }
+
     /// <summary>The number of bytes after the header.</summary>
     public int Size => Payload.Length + PooledTail.Count;
 

@@ -1,7 +1,7 @@
 namespace PulseMQ.Network;
 
 /// <summary>A topic's id, and who leads each partition; node 0 while nobody does.</summary>
-internal sealed record Topic(string Name, Guid Id, Leader[] Leaders, ulong Epoch)
+internal sealed record Topic(string Name, Guid Id, Leader[] Leaders, int[] ReplicaCounts, ulong Epoch)
 {
     public Deadline FreshUntil { get; set; } = Deadline.After(TimeSpan.FromMinutes(1));
 
@@ -18,13 +18,15 @@ internal sealed record Topic(string Name, Guid Id, Leader[] Leaders, ulong Epoch
 /// <summary>The cache of topics and leaders.</summary>
 internal sealed class Metadata(Loop loop, ConnectionPool pool)
 {
+    private const uint WatchWaitMs = 1000;
+
     private readonly Dictionary<string, Topic> topics = [];
     private readonly Dictionary<string, Task<Topic>> asking = [];
-    private readonly HashSet<string> askingAnotherNode = [];
     private readonly Dictionary<Partition, HashSet<TaskCompletionSource>> waiters = [];
     private string clusterId = "";
 
-    public Silence Silence => pool.Silence;
+    /// <summary>No cached topic was read at an earlier metadata epoch than this.</summary>
+    public ulong ReadAt { get; private set; }
 
     /// <summary>Asks for these topics, or for all if there is no list.</summary>
     public static MetadataRequest Request(string[]? names, ReadOnlyMemory<byte> cursor = default) =>
@@ -51,52 +53,37 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     public Task<Topic> Refresh(string name) =>
         asking.GetValueOrDefault(name) ?? (asking[name] = loop.Run(() => LookUp(name)));
 
-    /// <summary>Returns the known topics of which a broker leads a partition.</summary>
-    public string[] LedBy(uint node) =>
-        [.. topics.Values.Where(topic => topic.Leaders.Any(leader => leader.Node == node)).Select(topic => topic.Name)];
+    /// <summary>Returns whether a broker leads a cached partition that has at least a number of replicas.</summary>
+    public bool Leads(uint node, int replicasMin) =>
+        topics.Values.Any(topic => topic.Leaders.Index()
+            .Any(leader => leader.Item.Node == node && topic.ReplicaCounts[leader.Index] >= replicasMin));
 
-    /// <summary>Refreshes a suspect's topics. If nothing has changed, that takes one small request.</summary>
-    public async Task PollAbout(uint node)
+    /// <summary>Refreshes the cached topics that are older than an epoch, from a broker that has reached it.</summary>
+    public async Task RefreshAll(Connection at, ulong epoch, Deadline deadline)
     {
-        var other = await pool.AnyBut(node);
-        var current = await Ask(Request([]), other);
-        if (!Silence.PolledEpochs.TryGetValue(node, out var epoch) || epoch != current.MetadataEpoch)
-        {
-            await RefreshLedBy(node, other);
-        }
-    }
+        // This comes before the requests, because another lookup may lower it meanwhile.
+        ReadAt = Math.Max(ReadAt, epoch);
 
-    /// <summary>Asks another broker about the topics of which one leads a partition.</summary>
-    public async Task<IReadOnlyList<MetadataTopic>> RefreshLedBy(uint node, Connection other)
-    {
-        var answer = await Ask(Request(LedBy(node)), other);
-        foreach (var found in answer.Topics)
+        // Asking by name could create a deleted topic again.
+        Guid[] ids = [.. topics.Values.Where(topic => topic.Epoch < epoch).Select(topic => topic.Id)];
+        var request = Request([]) with { Selection = TopicSelection.Ids, Ids = ids };
+        try
         {
-            Store(found.Name, answer, found);
-        }
-
-        if (answer.Cursor.IsEmpty)
-        {
-            Silence.PolledEpochs[node] = answer.MetadataEpoch;
-        }
-
-        return answer.Topics;
-    }
-
-    /// <summary>Refreshes a topic, avoiding a node that may have stopped.</summary>
-    public async Task RefreshWithout(uint node, string name)
-    {
-        if (pool.Advertised.Count > 1 && askingAnotherNode.Add(name))
-        {
-            try
+            for (var more = ids.Length > 0; more; more = !request.Cursor.IsEmpty)
             {
-                var answer = await Ask(Request([name]), await pool.AnyBut(node));
-                Store(name, answer, answer.Topics[0]);
+                var page = await deadline.Wait(Ask(request, at));
+                foreach (var found in page.Topics.Where(topic => topic.Error.Code == Code.None))
+                {
+                    Store(found.Name, page, found);
+                }
+
+                request = request with { Cursor = page.Cursor };
             }
-            finally
-            {
-                askingAnotherNode.Remove(name);
-            }
+        }
+        catch (MqException)
+        {
+            ReadAt = 0;
+            throw;
         }
     }
 
@@ -108,13 +95,14 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
 
     public async Task<MetadataResponse> Ask(MetadataRequest request, Connection? at = null)
     {
-        var answer = await (at ?? await pool.Any()).Call<MetadataResponse>(request.Write);
+        var isWatch = request.WatchEpoch != 0;
+        var answer = await (at ?? await pool.Any())
+            .Call<MetadataResponse>(request.Write, isWatch ? WatchWaitMs : 0, isWatch: isWatch);
         foreach (var broker in answer.Brokers)
         {
             pool.Advertised[broker.NodeId] = new(broker.Host, broker.Port);
         }
 
-        Silence.Learn(pool.Advertised.Count > 1 ? answer.FailureTimeoutMs : 0);
         return answer;
     }
 
@@ -146,18 +134,8 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
 
             // Metadata may replace a hinted leader that has failed too, so a wrong hint can't last.
             leader = leader with { Hinted = false };
-            if (failure.Kind == ErrorKind.Connection || failure.Code == Code.NotLeader)
-            {
-                Silence.Suspect(leader.Node);
-            }
-
-            if (failure.Kind == ErrorKind.Connection || failure.Code == Code.ShuttingDown)
-            {
-                Loop.Forget(RefreshWithout(leader.Node, partition.Topic));
-            }
         }
 
-        pool.Widen();
         Loop.Forget(Refresh(partition.Topic));
         return WaitUnlessMoved(partition, Task.Delay(backoff.Next(failure)));
     }
@@ -211,11 +189,6 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
             return old.Hinted && old.IsNewerThan(next) ? old : next with { Moves = old.Moves };
         }
 
-        if (old.Node != next.Node)
-        {
-            Silence.Demote(old.Node);
-        }
-
         pool.EndBackoff(next.Node);
         foreach (var waiter in waiters.GetValueOrDefault(partition) ?? [])
         {
@@ -242,7 +215,7 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     {
         if (answer.ClusterId != clusterId)
         {
-            clusterId = answer.ClusterId;
+            (clusterId, ReadAt) = (answer.ClusterId, 0);
             topics.Clear();
         }
 
@@ -262,6 +235,8 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
                 : listed;
         }
 
-        return topics[name] = new(name, found.TopicId, leaders, answer.MetadataEpoch);
+        ReadAt = Math.Min(ReadAt, answer.MetadataEpoch);
+        int[] replicaCounts = [.. found.Partitions.Select(partition => partition.Replicas.Count)];
+        return topics[name] = new(name, found.TopicId, leaders, replicaCounts, answer.MetadataEpoch);
     }
 }
