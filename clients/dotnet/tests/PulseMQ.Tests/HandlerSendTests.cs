@@ -114,5 +114,49 @@ internal static class HandlerSendTests
         Assert.Equal(2, await test.Committed());
     });
 
+    public static Task ACaughtErrorDoesNotCoverLaterSends() => With(1, 1, async test =>
+    {
+        var (group, producer, raced) = (test.Join(), test.Client.CreateProducer(), Gate());
+        var handling = group.HandleAsync(async (_, cancel) =>
+        {
+            await Assert.Fails<SendException>(producer.SendAsync(TooLarge, cancel));
+            await Task.WhenAny(Task.WhenAll(producer.SendAsync(TooLarge, cancel), producer.SendAsync(TooLarge, cancel)));
+            raced.SetResult();
+        });
+        await raced.Task;
+        await group.CloseAsync(Assert.Patience);
+        await Assert.Fails<SendException>(handling);
+        Assert.Equal(0, await test.Committed());
+    });
+
+    public static async Task ABlockingWaitFailsItsCallOnlyIfTheSendFails()
+    {
+        await Check(send => send.Wait());
+        await Check(send => _ = send.Result);
+        await Check(send => _ = Task.WhenAny(send).Result.Exception);
+
+        static Task Check(Action<Task<SendResult>> wait) => With(1, 2, async test =>
+        {
+            await test.Client.Admin.CreateTopicAsync(new("out", 1));
+            var (group, producer) = (test.Join(), test.Client.CreateProducer());
+            var handling = group.HandleAsync((record, cancel) =>
+            {
+                try
+                {
+                    wait(producer.SendAsync(record.Offset == 0 ? new("out", []) : TooLarge, cancel));
+                }
+                catch (AggregateException)
+                {
+                    // The SDK can't tell this from a WhenAll that nobody awaits.
+                }
+
+                return Task.CompletedTask;
+            });
+            await Assert.Fails<SendException>(handling);
+            await group.CloseAsync(Assert.Patience);
+            Assert.Equal(1, await test.Committed());
+        });
+    }
+
     private static MqClient Quiet(FakeCluster cluster) => new(cluster.Address(1), new() { OnWarning = (_, _) => { } });
 }

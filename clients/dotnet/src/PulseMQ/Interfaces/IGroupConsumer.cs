@@ -53,7 +53,9 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// A call succeeds once the messages that it has sent are stored. A failed send counts as the
     /// handler's exception, unless the handler has awaited it and caught the error. A send that is
     /// canceled before it is buffered always fails the call, because .NET doesn't tell whether a
-    /// canceled task was awaited. Batches shrink if they take over a quarter of the poll interval.
+    /// canceled task was awaited. So does a failed send whose error came from <c>Wait</c> or <c>Result</c>.
+    /// An error that <c>await</c> throws inside an async method counts as caught, so await that method too.
+    /// Batches shrink if they take over a quarter of the poll interval.
     /// Temporary errors, skipped offsets and deleted topics are only logged. A commit never includes
     /// a running batch. The handler's token is canceled with <c>cancel</c>, when the partition moves
     /// to another consumer, or when a close runs out of time.

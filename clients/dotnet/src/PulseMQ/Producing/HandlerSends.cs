@@ -12,7 +12,6 @@ internal sealed class HandlerSends
     private List<PendingRecord>? failed;
     private (Action<object> Call, object State)? waiter;
     private int pending;
-    private bool caughtAny;
     private bool ended;
 
     /// <summary>The call that the running code is part of, if there is one.</summary>
@@ -41,6 +40,12 @@ internal sealed class HandlerSends
             if (ended)
             {
                 return;
+            }
+
+            if (failed is [{ ErrorThrown: true }, ..])
+            {
+                // An error that is already thrown must not cover this send's.
+                DropHandled();
             }
 
             if (!record.Task.IsCompleted)
@@ -159,14 +164,13 @@ internal sealed class HandlerSends
 
     /// <summary>
     /// Forgets the errors that the handler has received. Task.WhenAll observes every error even if
-    /// nobody awaits it, and throws only the first. So observed errors count once one was thrown.
+    /// nobody awaits it, and throws only the first. So observed errors count only next to a thrown one.
     /// </summary>
     private void DropHandled()
     {
-        if (failed is not null)
+        if (failed is not null && failed.Exists(record => record.ErrorThrown))
         {
-            caughtAny = caughtAny || failed.Exists(record => record.ErrorThrown);
-            failed.RemoveAll(record => caughtAny && record.ErrorReceived);
+            failed.RemoveAll(record => record.ErrorReceived);
         }
     }
 }
