@@ -57,6 +57,45 @@ def test_an_ack_from_before_a_rewind_does_not_finish_the_redelivery() -> None:
     simulate(test)
 
 
+def test_reads_back_off_after_the_second_unfinished() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        async def forget_an_ack() -> int:
+            """Return how many milliseconds the read took."""
+            nodes.reset_log()
+            await anext(consumer)
+            with pytest.raises(Unfinished):
+                await anext(consumer)
+            return nodes.ms
+
+        consumer = await Group(nodes).join(client, 3)
+        await asyncio.sleep(0.1)
+        waits = [await forget_an_ack() for _ in range(10)]
+        assert max(waits[:2]) < 10 <= waits[2] <= 25
+        assert 500 <= waits[-1] <= 1000
+        consumer.ack(await anext(consumer))
+        assert max([await forget_an_ack() for _ in range(2)]) < 10
+
+    simulate(test)
+
+
+def test_a_workers_loop_backs_off_after_the_second_unfinished() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        worker, polling = await start_worker(client, nodes)
+        push(nodes)
+        (await polling).ack(wait=False)
+        waits = []
+        for _ in range(3):
+            await asyncio.sleep(0.002)
+            push(nodes)
+            nodes.reset_log()
+            with pytest.raises(Unfinished):
+                _ = [job async for job in worker]
+            waits.append(nodes.ms)
+        assert max(waits[:2]) < 5 < waits[2]
+
+    simulate(test)
+
+
 def test_an_ack_copies_its_list() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         group = Group(nodes)

@@ -42,7 +42,7 @@ def test_a_removal_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     simulate(test)
 
 
-@pytest.mark.parametrize("cause", ["handle_timeout", "LEASE_LOST"])
+@pytest.mark.parametrize("cause", ["handle_timeout", "LEASE_LOST", "unreachable"])
 def test_a_lost_lease_is_logged(cause: str, caplog: pytest.LogCaptureFixture) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         worker, polling = await start_worker(client, nodes)
@@ -51,12 +51,16 @@ def test_a_lost_lease_is_logged(cause: str, caplog: pytest.LogCaptureFixture) ->
         await job.extend(2)
         if cause == "handle_timeout":
             worker._handle_timeout = 3
+        elif cause == "unreachable":
+            nodes.down.add(1)
+            for live in nodes.connections:
+                live.end(Disconnected())
         else:
             lost = SimpleNamespace(error=Failure(Code.LEASE_LOST, ""))
             nodes.handlers[SettleRequest] = lambda *_: SimpleNamespace(ranges=[lost])
         await asyncio.sleep(10)
-        (message,) = caplog.messages
-        assert (job.lost, "has lost its lease" in message, cause in message) == (True, True, True)
+        (message,) = [text for text in caplog.messages if "has lost its lease" in text]
+        assert (job.lost, cause in message) == (True, True)
 
     simulate(test)
 

@@ -13,8 +13,8 @@ from simulation import Nodes, simulate
 import pulsemq
 import pulsemq.sync
 from pulsemq import Client, Code, Message, Refused
+from pulsemq._outcome import Outcome
 from pulsemq._protocol.produce import ProduceRequest
-from pulsemq.delivery import Outcome
 from pulsemq.testing import Broker
 
 

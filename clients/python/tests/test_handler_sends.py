@@ -14,7 +14,8 @@ from test_resuming import refusing
 from waiting import WAIT, wait_for_commit
 
 import pulsemq.sync
-from pulsemq import Client, Code, Error, Producer, SendsFailed
+from pulsemq import Client, Code, Error, Producer, Refused, SendsFailed
+from pulsemq._handler_call import HandlerCall
 from pulsemq._protocol.produce import ProduceRequest
 from pulsemq._protocol.settle import Settlement, SettleRequest
 from pulsemq._tasks import spawn, within
@@ -63,8 +64,81 @@ async def with_a_callback(producer: Producer) -> None:
     (await producer.submit("t", "v")).when_done(lambda _: None)
 
 
-UNOBSERVED = [submit, submit_keyed, submit_batch, in_a_task, in_an_unawaited_gather, while_admitted]
-OBSERVED = [awaited, gathered, with_a_callback]
+async def in_a_gather_that_ends_first(producer: Producer) -> None:
+    asyncio.gather(producer.send("t", "v"), return_exceptions=True)
+    await asyncio.sleep(0.5)
+
+
+async def in_a_task_that_ends_first(producer: Producer) -> None:
+    async def forward() -> None:
+        await producer.send("t", "v")
+
+    spawn(forward())
+    await asyncio.sleep(0.5)
+
+
+async def delivery_in_an_unawaited_gather(producer: Producer) -> None:
+    asyncio.gather(await producer.submit("t", "v"), await producer.submit_batch("t", ["v"]))
+
+
+async def caught_after_the_return(producer: Producer) -> None:
+    spawn(awaited(producer))
+    await asyncio.sleep(0)
+
+
+async def in_a_lost_race(producer: Producer) -> None:
+    tasks = [spawn(producer.send("t", "v")), spawn(asyncio.sleep(0))]
+    await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+
+
+async def after_a_timeout(producer: Producer) -> None:
+    await within(0, await producer.submit("t", "v"))
+
+
+async def tasks_awaited_in_turn(producer: Producer) -> None:
+    for task in [spawn(producer.send(topic, "v")) for topic in "tu"]:
+        await asyncio.sleep(0.2)
+        with suppress(Error):
+            await task
+
+
+async def gather_caught(producer: Producer) -> None:
+    with suppress(Error):
+        await asyncio.gather(producer.send("t", "v"))
+
+
+async def caught_in_a_task(producer: Producer) -> None:
+    await spawn(awaited(producer))
+
+
+async def batch_awaited(producer: Producer) -> None:
+    with suppress(Error):
+        await producer.send_batch("t", ["v"] * 5)
+
+
+UNOBSERVED = [
+    submit,
+    submit_keyed,
+    submit_batch,
+    in_a_task,
+    in_an_unawaited_gather,
+    while_admitted,
+    in_a_gather_that_ends_first,
+    in_a_task_that_ends_first,
+    delivery_in_an_unawaited_gather,
+    caught_after_the_return,
+    in_a_lost_race,
+    after_a_timeout,
+]
+OBSERVED = [
+    awaited,
+    gathered,
+    with_a_callback,
+    tasks_awaited_in_turn,
+    gather_caught,
+    caught_in_a_task,
+    batch_awaited,
+]
 
 
 def outcomes(nodes: Nodes) -> list[int]:
@@ -174,6 +248,70 @@ def test_a_failed_send_ends_a_groups_loop_and_is_redelivered() -> None:
         assert group.offsets == {0: 3}
 
     simulate(test)
+
+
+@pytest.mark.parametrize("fails", [False, True])
+@pytest.mark.parametrize("interval", [1, None])
+def test_a_seek_does_not_release_a_call_that_waits(fails: bool, interval: float | None) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group, producer = Group(nodes), client.producer()
+        nodes.delays[ProduceRequest] = 5
+        if fails:
+            nodes.handlers[ProduceRequest] = lambda *_: Refused.of(Code.NOT_ALLOWED, "")
+        consumer = await group.join(client, 3, commit_interval=interval)
+        handling = spawn(consumer.handle(lambda r: submit(producer) if r.offset == 1 else None))
+        await asyncio.sleep(1)
+        await consumer.seek("t", 0, 3)
+        committing = spawn(consumer.commit())
+        await asyncio.sleep(3)
+        assert group.offsets.get(0, 0) <= 1
+        await committing
+        assert group.offsets == {0: 1 if fails else 3}
+        if fails:
+            with pytest.raises(Error, match="NOT_ALLOWED"):
+                await handling
+            assert (await anext(consumer)).offset == 1
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("interval", [60, None])
+def test_a_commit_covers_the_calls_that_had_returned(interval: float | None) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group, producer = Group(nodes), client.producer()
+        nodes.delays[ProduceRequest] = 5
+        consumer = await group.join(client, 2, commit_interval=interval)
+        spawn(consumer.handle(lambda r: submit(producer) if r.offset < 2 else None))
+        await asyncio.sleep(1)
+        committing = spawn(consumer.commit())
+        await asyncio.sleep(1)
+        group.logs.append(0)  # manual mode collects it after the application's write
+        await committing
+        assert group.offsets == {0: 3 if interval else 2}
+
+    simulate(test)
+
+
+def test_a_blocking_callback_does_not_handle_a_send_that_is_pending(
+    shared_broker: Broker, topic: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def handler(_: object) -> None:
+        producer.submit(small, bytes(3000)).add_done_callback(lambda _: None)
+
+    def send_after_the_return(call: HandlerCall) -> None:
+        end(call)
+        monkeypatch.undo()
+        producer._inner._send_queue._dispatch(0)
+
+    small, end = topic + ".small", HandlerCall.end
+    with pulsemq.sync.connect(shared_broker.address) as client:
+        client.admin.create_topic(small, 1, config={"max.message.bytes": "2000"})
+        client.producer().send(topic, "v")
+        producer = client.producer()
+        monkeypatch.setattr(producer._inner._send_queue, "_dispatch", lambda _: None)
+        monkeypatch.setattr(HandlerCall, "end", send_after_the_return)
+        with pytest.raises(Error, match="BATCH_TOO_LARGE"):
+            client.group_consumer(topic, topic).handle(handler)
 
 
 def test_a_group_bounds_the_calls_that_wait(monkeypatch: pytest.MonkeyPatch) -> None:

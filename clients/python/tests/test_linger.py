@@ -48,7 +48,7 @@ def test_keyed_messages_batch() -> None:
 
 @pytest.mark.parametrize(
     ("stalled", "linger", "ms"),
-    [(0, 0.01, 0), (3, 0.01, 0), (4, 0.01, 10), (4, 0, 0), (4, 60, 1000)],
+    [(0, 0.01, 0), (3, 0.01, 0), (4, 0.01, 10), (4, 0, 0), (4, 1.1, 1100)],
 )
 def test_a_message_waits_only_behind_four_partitions(stalled: int, linger: float, ms: int) -> None:
     async def test(client: Client, nodes: Nodes) -> None:

@@ -13,11 +13,6 @@ from pulsemq.testing import Broker
 READS = ["poll", "break", "raise", "handle"]
 
 
-def is_unfinished(first: str, second: str) -> bool:
-    """Only a handler's failure or a new loop gives a message back without an error."""
-    return first == "poll" or (second == "poll" and first != "handle")
-
-
 def fail(record: Record) -> None:
     raise LookupError(record.offset)
 
@@ -60,7 +55,7 @@ def test_an_unacked_message_is_repeated(first: str, second: str) -> None:
         group = Group(nodes)
         async with await group.join(client, 4) as consumer:
             assert await read(consumer, first) == 0
-            if is_unfinished(first, second):
+            if first == "poll":
                 with pytest.raises(Unfinished):
                     await read(consumer, second)
             assert await read(consumer, second) == 0
@@ -78,7 +73,7 @@ def test_an_unacked_message_is_repeated_when_blocking(
         client.producer().send_all(topic, [(None, "v")] * 4)
         with client.group_consumer(topic, topic) as consumer:
             assert read_blocking(consumer, first) == 0
-            if is_unfinished(first, second):
+            if first == "poll":
                 with pytest.raises(Unfinished):
                     read_blocking(consumer, second)
             assert read_blocking(consumer, second) == 0

@@ -9,7 +9,16 @@ from simulation import Nodes, simulate
 from waiting import WAIT
 
 import pulsemq.sync
-from pulsemq import Client, Code, GroupConsumer, PartitionError, Record, Refused, Unfinished
+from pulsemq import (
+    Client,
+    Code,
+    GroupConsumer,
+    PartitionError,
+    Record,
+    Refused,
+    TransactionAborted,
+    Unfinished,
+)
 from pulsemq._protocol.produce import ProduceRequest
 from pulsemq._protocol.shared import Truncation
 from pulsemq._tasks import spawn
@@ -28,11 +37,13 @@ def test_a_commit_after_a_loop_does_not_ack_its_message(how: str, closed: bool) 
                     raise KeyError
                 if record.offset == 2:
                     break
-                await consumer.commit()
+                consumer.ack(record)
         if closed:
             await consumer.close()
         with pytest.raises(Unfinished, match="offset 2"):
             await consumer.commit()
+        assert group.offsets == {0: 2}
+        await consumer.commit()
         assert group.offsets == {0: 2}
         if not closed:
             assert (await anext(consumer)).offset == 2
@@ -52,10 +63,10 @@ def test_a_commit_after_a_blocking_loop_does_not_ack_its_message(
                 for record in consumer:
                     if record.offset == 2:
                         raise KeyError
-                    consumer.commit()
+                    consumer.ack(record)
             with pytest.raises(Unfinished, match="offset 2"):
                 consumer.commit()
-        assert client.admin.group_offsets(topic)[topic, 0].committed == 2
+            assert client.admin.group_offsets(topic)[topic, 0].committed == 2
 
 
 def test_an_ack_commits_what_a_handler_has_collected() -> None:
@@ -74,16 +85,27 @@ def test_an_ack_commits_what_a_handler_has_collected() -> None:
     simulate(test)
 
 
+def test_an_ack_in_a_handler_counts_in_manual_mode() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        consumer = await group.join(client, 4, commit_interval=None)
+        spawn(consumer.handle(consumer.ack))
+        await asyncio.sleep(2)
+        assert group.offsets == {0: 4}
+
+    simulate(test)
+
+
 async def test_a_seek_does_not_let_a_transaction_skip_a_message(client: Client, topic: str) -> None:
     await client.producer().send_batch(topic, ["v"] * 3)
     consumer = client.group_consumer(topic, topic)
     records = await consumer.poll()
-    with pytest.raises(Unfinished, match="offset 1"):  # noqa: PT012
+    with pytest.raises(TransactionAborted, match="offset 1 was not acked"):  # noqa: PT012
         async with client.transaction() as tx:
             tx.ack(records[0], consumer)
             tx.ack(records[2], consumer)
             await consumer.seek(topic, 0, 1)
-    assert await asyncio.wait_for(consumer.poll(), WAIT) == records
+    assert await asyncio.wait_for(consumer.poll(), WAIT) == records[1:]
 
 
 async def replace_last_message(group: Group, consumer: GroupConsumer) -> None:

@@ -102,6 +102,8 @@ class Acking(Reading):
                 if expected != hash(first):
                     return  # the ack is for a message that a truncation has removed
                 del p.replacements[first.offset]
+            if self._backoff.failing and (first.offset in p.open or last.offset in p.open):
+                self._backoff.reset()
             p.open.close(first.offset, last.offset + 1)
             if p.collected.runs:
                 p.collected.close(first.offset, last.offset + 1)
@@ -143,7 +145,7 @@ class Acking(Reading):
         self._opened(p, [record], epoch)
         self._run, self._polled, self._last_base = p.open.runs[-1], None, record.offset
         reusable = self._has_acked and self._run.base == record.offset >= p.truncated_end
-        self._looped = record if reusable else None
+        self._looped = record if reusable and not self._backoff.failing else None
         if self._interceptors:
             notify_received(self._interceptors, record, self._group)
         return record
@@ -167,6 +169,8 @@ class Acking(Reading):
 
     async def _next(self, yielding: bool = True) -> Partition | None:
         self._apply_acks()
+        if self._loop_exited:
+            self._give_back_loop_message()
         p, self._at_hand, self._polled, self._looped = self._at_hand, None, None, None
         self._loop_exited = False
         if self._manual:
@@ -201,6 +205,7 @@ class Acking(Reading):
         error = Unfinished(*key_of(partitions[0]), partitions[0].processed, when, advice)
         for p in partitions:
             self._give_back(p)
+        self._backoff.failed()
         return error
 
     def _give_back(self, p: Partition, start: int = 0) -> None:

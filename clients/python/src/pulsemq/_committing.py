@@ -130,7 +130,11 @@ class Committing(Acking):
             [
                 p
                 for p in self._touched
-                if p.position > p.committed or p.open or p.acks.blocked or p is self._at_hand
+                if p.position > p.committed
+                or p.open
+                or p.collected
+                or p.acks.blocked
+                or p is self._at_hand
             ]
         )
         self._touched = set(pending)
@@ -150,6 +154,8 @@ class Committing(Acking):
         offset, epoch = (p.processed, p.processed_epoch) if start is None else (start, -1)
         if start is None and (collected := p.collected.first(p.committed)):
             offset, epoch = min((offset, epoch), collected)
+        for call in p.earlier_calls:
+            offset, epoch = min((offset, epoch), (call.offsets.start, -1))
         if not p.located or offset <= p.committed or (p.acks.blocked and start != p.start):
             return
         item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, epoch, "")

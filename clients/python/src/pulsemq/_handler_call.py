@@ -2,15 +2,15 @@
 
 import asyncio
 import inspect
-from collections.abc import Callable, Coroutine, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import dataclass, field
 from functools import wraps
 from typing import Any
 
+from pulsemq._outcome import Outcome
+from pulsemq._task_errors import TaskErrors, first_unhandled, watching
 from pulsemq._tasks import spawn
-from pulsemq.delivery import Outcome
 from pulsemq.errors import Error
 from pulsemq.record import Result
 
@@ -24,40 +24,65 @@ _SENDS_MIN = 64
 _POLL_SECONDS = 0.005
 
 
-@dataclass(slots=True)
-class _Coroutines:
-    """The state of a call's send coroutines, which other tasks may run."""
-
-    unstarted: set[Outcome] = field(default_factory=set)
-    failed: list[asyncio.Task[Any]] = field(default_factory=list)  # tasks that ran only a send
-    # These failed after the handler's return. An unawaited gather would retrieve their errors.
-    late: set[asyncio.Task[Any]] = field(default_factory=set)
-
-    def failure(self) -> Exception | None:
-        if self.unstarted:
-            return RuntimeError("the handler called send without awaiting it, so nothing was sent")
-        for task in self.failed:
-            if task.cancelled():
-                return Error("a send that the handler had started was canceled")
-            unretrieved = getattr(task, "_log_traceback", True)  # there is no public way to ask
-            if (unretrieved or task in self.late) and isinstance(
-                error := task.exception(), Exception
-            ):
-                return error
-        return None
-
-
 class HandlerCall:
-    """One call of a handler. Defaults in the class keep a call without sends cheap."""
+    """One call of a handler. Defaults in the class keep a call without sends cheap.
+
+    A failed send fails the call, unless the handler has received its error before it returned, or
+    has passed a callback to when_done.
+    """
 
     returned = False  # later sends belong to nobody
     sends: list[tuple[Outcome, range]] | None = None
     _prune_at = _SENDS_MIN
-    _coroutines: _Coroutines | None = None
+    _handled: dict[Outcome, set[int]] | None = None  # the indexes whose errors don't count
+    _unstarted: set[Outcome] | None = None  # the placeholders of send coroutines
+    _task: asyncio.Task[Any] | None = None  # an async handler's
+    _task_errors: TaskErrors | None = None
+    _failure: Exception | None = None
+
+    def watch(self, result: Awaitable[object], task: asyncio.Task[Any] | None) -> Awaitable[object]:
+        """Wrap an async handler's result, to learn which errors of other tasks reach it."""
+        self._task, self._task_errors = task, {}
+        return watching(result, self._task_errors)
+
+    def end(self) -> None:
+        """Record that the handler has returned."""
+        self.returned = True
+        if self._task_errors:
+            self._failure = first_unhandled(self._task_errors)
+
+    def handled(self, runs: Iterable[tuple[Outcome, range]], raised: Exception | None) -> None:
+        """Record that the running handler gets the errors of these messages."""
+        handled = self._handled = self._handled or {}
+        for outcome, indexes in runs:
+            handled.setdefault(outcome, set()).update(indexes)
+        if raised is not None:
+            self._raising(raised)
+
+    def _raising(self, error: Exception) -> None:
+        """Record that a send raises an error in the current task."""
+        if self.returned:
+            self._failure = self._failure or error
+        elif self._task and self._task_errors is not None:
+            task = asyncio.current_task()
+            if task and task is not self._task and task.get_loop() is self._task.get_loop():
+                self._task_errors[task] = error
+
+    def _unhandled(self, outcome: Outcome, indexes: range) -> Exception | None:
+        if not outcome.has_errors:
+            return None
+        return outcome.first_error(indexes, self._handled.get(outcome, ()) if self._handled else ())
+
+    def _prune(self, sends: list[tuple[Outcome, range]]) -> None:
+        sends[:] = [(o, i) for o, i in sends if not o.has_all(i) or self._unhandled(o, i)]
+        if handled := self._handled:
+            self._handled = {o: handled[o] for o, _ in sends if o in handled}
+        self._prune_at = max(_SENDS_MIN, 2 * len(sends))
 
     def add(self, outcome: Outcome, indexes: range) -> None:
         if outcome.loop is None:
-            outcome.loop = asyncio._get_running_loop()
+            with suppress(RuntimeError):  # any thread may create the coroutine of a send
+                outcome.loop = asyncio.get_running_loop()
         if not (sends := self.sends):
             self.sends = [(outcome, indexes)]
         elif sends[-1][0] is outcome and sends[-1][1].stop == indexes.start:
@@ -65,8 +90,7 @@ class HandlerCall:
         else:
             sends.append((outcome, indexes))
             if len(sends) >= self._prune_at:
-                sends[:] = [(o, i) for o, i in sends if not o.has_all(i) or o.unreceived(i)]
-                self._prune_at = max(_SENDS_MIN, 2 * len(sends))
+                self._prune(sends)
 
     @contextmanager
     def sending(self, runs: Iterable[tuple[Outcome, range]] = ()) -> Iterator[None]:
@@ -74,6 +98,9 @@ class HandlerCall:
         self.add(placeholder := Outcome(), _ONE)
         try:
             yield
+        except Exception as e:
+            self._raising(e)
+            raise
         finally:
             for outcome, indexes in runs:
                 self.add(outcome, indexes)
@@ -84,47 +111,44 @@ class HandlerCall:
 
         async def run() -> T:
             placeholder.loop = asyncio.get_running_loop()
-            coroutines.unstarted.remove(placeholder)
+            unstarted.remove(placeholder)
             try:
                 return await send()
-            except BaseException as e:
-                task = asyncio.current_task()
-                is_task = task and getattr(task.get_coro(), "cr_code", None) is code
-                if task and is_task and (self.returned or isinstance(e, Exception)):
-                    coroutines.failed.append(task)
-                    if self.returned:
-                        coroutines.late.add(task)
+            except Exception as e:
+                self._raising(e)
+                raise
+            except asyncio.CancelledError:
+                if self.returned:
+                    self._raising(Error("a send that the handler had started was canceled"))
                 raise
             finally:
                 placeholder.set(_ONE, _ENDED)
 
         self.add(placeholder := Outcome(), _ONE)
-        coroutines = self._coroutines = self._coroutines or _Coroutines()
-        coroutines.unstarted.add(placeholder)
-        code = run.__code__  # if run referred to itself, only the cycle collector could free it
+        unstarted = self._unstarted = self._unstarted or set()
+        unstarted.add(placeholder)
         return run()
 
     def pending(self) -> Outcome | None:
         """Return a batch with a send that has not ended."""
-        unstarted = self._coroutines.unstarted if self._coroutines else ()
         for outcome, indexes in reversed(self.sends or ()):
-            if not outcome.has_all(indexes) and outcome not in unstarted:
+            if not outcome.has_all(indexes) and outcome not in (self._unstarted or ()):
                 return outcome
         return None
 
     def in_doubt(self) -> bool:
         """Return whether failure may return an error."""
-        if self._coroutines and (self._coroutines.unstarted or self._coroutines.failed):
+        if self._unstarted or self._failure:
             return True
         sends = self.sends or ()
         return sends[0][0].has_errors if len(sends) == 1 else any(o.has_errors for o, _ in sends)
 
     def failure(self) -> Exception | None:
-        """Return the first error that the application has not received."""
-        if self._coroutines and (error := self._coroutines.failure()) is not None:
-            return error
-        errors = (outcome.unreceived(indexes) for outcome, indexes in self.sends or ())
-        return next((e for e in errors if e is not None), None)
+        """Return the first error that the handler has not received."""
+        if self._unstarted:
+            return RuntimeError("the handler called send without awaiting it, so nothing was sent")
+        errors = (self._unhandled(outcome, indexes) for outcome, indexes in self.sends or ())
+        return self._failure or next((e for e in errors if e is not None), None)
 
     def forget_sends(self) -> None:
         """Keep flush and close from reporting the failed sends of a call that has failed."""
@@ -150,6 +174,12 @@ def _ignore(_: object) -> None:
 current_call: ContextVar[HandlerCall | None] = ContextVar("pulsemq_call", default=None)
 
 
+def running_call() -> HandlerCall | None:
+    """Return the call of the calling code, unless its handler has returned."""
+    call = current_call.get()
+    return None if call is None or call.returned else call
+
+
 def part_of_call[**P, T](
     send: Callable[P, Coroutine[Any, Any, T]],
 ) -> Callable[P, Coroutine[Any, Any, T]]:
@@ -157,7 +187,7 @@ def part_of_call[**P, T](
 
     @wraps(send)
     def start(*arguments: P.args, **keywords: P.kwargs) -> Coroutine[Any, Any, T]:
-        if (call := current_call.get()) is None or call.returned:
+        if (call := running_call()) is None:
             return send(*arguments, **keywords)
         return call.track(lambda: send(*arguments, **keywords))
 
@@ -196,7 +226,7 @@ class SendingCalls[C: HandlerCall]:
         stored = outcome._parts and not (outcome.split or outcome.has_errors)
         succeeded = []
         for call in self._waiting.pop(outcome):
-            sends = call.sends if stored and not call._coroutines else None
+            sends = call.sends if stored and not call._failure else None
             if sends and len(sends) == 1 and sends[0][0] is outcome:
                 succeeded.append(call)
             else:
@@ -205,7 +235,7 @@ class SendingCalls[C: HandlerCall]:
             self._ended(succeeded, None)
 
     async def _decide(self, call: C) -> None:
-        # New tasks start first, and the tasks and callbacks that wait for an error receive it.
+        # New tasks start first, and those that wait for a failed send get its error.
         local = all(o.loop is asyncio.get_running_loop() for o, _ in call.sends or ())
         for _ in range(2):
             await asyncio.sleep(0 if local else _POLL_SECONDS)

@@ -35,6 +35,7 @@ class Call(HandlerCall):
     moves: int  # of the partition, which tells whether a seek has happened since
     began: float
     task: asyncio.Task[Any] | None  # None if the call can't be interrupted
+    collects: bool  # in manual mode, its unacked messages wait for the application's next commit
     canceled: bool = False  # its result no longer counts
     warned: bool = False  # that it is its partition's second hung call
 
@@ -160,7 +161,8 @@ class HandlerLoop:
         consumer._opened(p, records, epoch)
         count, succeeded = len(records), False
         offsets = range(records[0].offset, records[-1].offset + 1)
-        call = Call(p, offsets, p.moves, monotonic(), task if self._interruptible else None)
+        interruptible = task if self._interruptible else None
+        call = Call(p, offsets, p.moves, monotonic(), interruptible, consumer._manual)
         consumer._calls[p.place] = call
         current_call.set(call)
         try:
@@ -168,7 +170,8 @@ class HandlerLoop:
                 notify_received(consumer._interceptors, record, consumer._group)
             outcome = self._handler(records)
             if type(outcome) is CoroutineType or inspect.isawaitable(outcome):
-                outcome = await outcome
+                # A blocking handler gets its errors from tasks of the SDK, which need no watching.
+                outcome = await (call.watch(outcome, task) if self._interruptible else outcome)
             if outcome is not None:
                 require_finished(outcome)
             succeeded = True
@@ -178,7 +181,7 @@ class HandlerLoop:
             elif isinstance(e, Exception):
                 log.warning("a canceled call of group %r failed", consumer._group, exc_info=True)
         finally:
-            call.returned = True
+            call.end()
             if call.canceled and call.task:
                 task.uncancel()
             if consumer._hung.get(p.place) is call:
@@ -214,13 +217,17 @@ class HandlerLoop:
     def _finish(self, call: Call, succeeded: bool) -> None:
         consumer, p = self._consumer, call.partition
         del consumer._calls[p.place]
-        if succeeded and call.sends:
+        if not succeeded:
+            consumer._give_back_call(call)
+            if call.sends and not call.canceled:  # handle raises the handler's own error
+                call.forget_sends()
+        elif call.sends:
+            if call.moves != p.moves:
+                p.earlier_calls.add(call)
             consumer._sending.add(call)
             self._sends.add(call)
         else:
-            self._settle(call, call.offsets.stop, succeeded)
-            if call.sends and not call.canceled:  # handle raises the handler's own error
-                call.forget_sends()
+            self._close_messages(call, call.offsets.stop)
         if p.acks.rewind:
             consumer._rewind_soon()
         consumer._asked.notify()
@@ -228,42 +235,42 @@ class HandlerLoop:
 
     def _sends_ended(self, calls: list[Call], failure: Exception | None) -> None:
         consumer = self._consumer
-        first, end = None, 0  # consecutive calls are settled together
+        first, end = None, 0  # consecutive calls are closed together
         for call in calls:
             if call not in consumer._sending:  # a handover has stopped waiting for it
                 continue
             consumer._sending.remove(call)
             if failure is not None:
                 call.forget_sends()
+                consumer._give_back_call(call)
                 self._stop(failure)
+                continue
+            call.partition.earlier_calls.discard(call)
             if not (
                 first
                 and call.offsets.start == end
                 and call.partition is first.partition
                 and call.moves == first.moves
+                and call.collects == first.collects
                 and not call.partition.acks.rewind
             ):
                 if first:
-                    self._settle(first, end, failure is None)
+                    self._close_messages(first, end)
                 first = call
             end = call.offsets.stop
         if first:
-            self._settle(first, end, failure is None)
+            self._close_messages(first, end)
         consumer._asked.notify()
 
-    def _settle(self, call: Call, end: int, succeeded: bool) -> None:
-        """Close or give back the messages from a call's first offset up to end."""
+    def _close_messages(self, call: Call, end: int) -> None:
+        """Close the messages from a successful call's first offset up to end."""
         p = call.partition
-        if p.moves != call.moves:
-            return
-        if not succeeded:
+        if p.moves != call.moves or (p.acks.rewind and p.awaits_retry()):
+            return  # there was a seek, or its transaction has aborted
+        if call.collects:
             self._consumer._apply_acks()
-            self._consumer._give_back(p, call.offsets.start)
-        elif not (p.acks.rewind and p.awaits_retry()):  # else its transaction has aborted
-            if self._consumer._manual:
-                self._consumer._apply_acks()
-                p.collected.copy(p.open, call.offsets.start, end)
-            p.open.close(call.offsets.start, end)
+            p.collected.copy(p.open, call.offsets.start, end)
+        p.open.close(call.offsets.start, end)
 
 
 def _needs_decision(e: Error) -> bool:

@@ -103,9 +103,29 @@ class HandingOver(Committing):
         moving = set(partitions)
         for call in [call for call in self._sending if call.partition in moving]:
             self._sending.remove(call)
-            if call.partition.moves == call.moves:
-                self._give_back(call.partition, call.offsets.start)
+            self._give_back_call(call)
         self._asked.notify()
+
+    def _give_back_call(self, call: Call) -> None:
+        """Redeliver the messages of a call that has not succeeded."""
+        p, start = call.partition, call.offsets.start
+        self._apply_acks()
+        if call.moves == p.moves:
+            self._give_back(p, start)
+        elif call in p.earlier_calls:
+            p.earlier_calls.remove(call)
+            if start < p.processed:
+                p.acks.began = min(p.acks.began, start)
+                self._restart(p, start)
+
+    def _seek(self, p: Partition, offset: int) -> None:
+        self._apply_acks()
+        for call in self._sending:
+            if call.partition is p and call.moves == p.moves:
+                p.earlier_calls.add(call)
+                if call.collects:
+                    p.collected.copy(p.open, call.offsets.start, call.offsets.stop)
+        super()._seek(p, offset)
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         for call in self._sending:  # a truncation gives their offsets to other messages
@@ -113,6 +133,7 @@ class HandingOver(Committing):
                 call.offsets = range(call.offsets.start, offset)
                 if not call.offsets:
                     call.moves = -1
+                    p.earlier_calls.discard(call)
         await super()._continue_at(p, offset)
 
     async def _revoke(self, gone: list[Partition]) -> None:

@@ -229,6 +229,9 @@ class LeasedPartition:
 
     def tick(self, now: float) -> None:
         """See to the leases of which half has passed."""
+        if self.attaching:
+            for message in [m for m in self.held if m._begun is not None]:
+                message._lose_if_expired(now)
         due = now
         # On a slow link, overlapping extensions would keep the settler from becoming idle.
         if now >= self._renew_all_at and not any(m._extending for m in self.held):

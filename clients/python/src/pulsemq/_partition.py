@@ -19,6 +19,7 @@ from pulsemq.record import Record
 
 if TYPE_CHECKING:
     from pulsemq._delivering import Delivering
+    from pulsemq._handler_loop import Call
     from pulsemq._transaction_offsets import StagedOffset
 
 
@@ -60,6 +61,8 @@ class Partition:
     surrendered: bool = False  # it was lost, or a revoke callback may have discarded its records
     # In manual mode, the messages whose handler returned without an ack. They wait for a commit().
     collected: OpenOffsets = field(default_factory=OpenOffsets)
+    # The handler calls from before a seek that wait for their sends. No commit passes them.
+    earlier_calls: set[Call] = field(default_factory=set)
     truncated_end: int = 0  # a truncation has removed open messages before this offset
     replacements: dict[int, int] = field(default_factory=dict)  # hashes of the messages now there
     moves: int = 0  # how often the position was set

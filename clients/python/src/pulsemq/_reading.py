@@ -12,7 +12,8 @@ from pulsemq._fetcher import Fetcher
 from pulsemq._open_offsets import END
 from pulsemq._partition import Acks, Partition
 from pulsemq._poll_limit import PollLimit
-from pulsemq._tasks import Closing, Signal, log
+from pulsemq._tasks import Closing, Signal, log, within
+from pulsemq._unfinished_backoff import UnfinishedBackoff
 from pulsemq._wire import Malformed
 from pulsemq.errors import Error, PartitionError
 from pulsemq.interceptor import notify_received
@@ -46,6 +47,7 @@ class Reading(Closing):
         self._asked = Signal()
         self._turn_ends = 0.0
         self._poll_limit = PollLimit()  # only a group has timeouts
+        self._backoff = UnfinishedBackoff()  # and only a group raises Unfinished
         self._begun = self._closed = False
         self._rewinding = False  # a transaction did not commit
         cluster.users.add(self)
@@ -176,6 +178,8 @@ class Reading(Closing):
                     self._rewind()
                 if self._session_expired():
                     await self._fetcher.arrived.wait()
+                elif self._backoff.failing and (seconds := self._backoff.remaining()):
+                    await within(seconds, self._fetcher.arrived.wait())
                 elif not (p := self._prefetched.current()):
                     self._fetcher.make_room()
                     await self._fetcher.arrived.wait()
@@ -257,16 +261,19 @@ class Reading(Closing):
         """Go on at another offset, also after the partition has stopped.
 
         Nothing that was read from the old place is returned after it. What a group has committed
-        does not go back. A group no longer waits for the acks of the partition's messages.
-        Raises Unfinished if an open transaction has acked a message after an unacked one.
+        does not go back. A group no longer waits for the acks of the partition's messages, but it
+        still waits for the sends of handler calls that have returned.
         """
         if not 0 <= offset < 1 << 63:
             raise ValueError(f"offset is {offset}; it must be between 0 and 2**63-1")
         p = await self._partition(topic, partition)
-        if p.acks.open:  # the transaction can't check this after the seek
-            await p.acks.open.require_finished()
+        if p.acks.open:
+            await p.acks.open.before_seek()
+        self._seek(p, offset)
+
+    def _seek(self, p: Partition, offset: int) -> None:
         self._fetcher.stop(p)
-        if self._group is None and (known := self._cluster.topics.get(topic)):
+        if self._group is None and (known := self._cluster.topics.get(p.place.topic)):
             p.place = p.place._replace(topic_id=known.id)  # it may have stopped at a namesake
         p.move(offset)
         self._touched.add(p)

@@ -11,7 +11,8 @@ from pulsemq.record import Result
 class SendFuture[T](Future[T]):
     """A future whose callbacks run on the client's callback thread.
 
-    The application receives its error through result, exception or a callback.
+    The application receives its error through result, exception or a callback. In a handler, only
+    an error that is received before the handler returns keeps its call from failing.
     """
 
     delivery: Delivery | BatchDelivery
@@ -41,6 +42,7 @@ class SendFuture[T](Future[T]):
             raise
         if error is not None:
             self._loop.post(self.delivery._received)
+            self.delivery._handled(None)
         return error
 
     def result(self, timeout: float | None = None) -> T:

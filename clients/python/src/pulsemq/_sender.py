@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 from pulsemq import _attributes, _batch
 from pulsemq._cluster import Place
 from pulsemq._connection import Connection
+from pulsemq._outcome import Outcome
 from pulsemq._protocol.init_producer import InitProducerResponse
 from pulsemq._protocol.produce import Acks, ProduceRequest, ProduceResponse
 from pulsemq._recovery import Recovery
 from pulsemq._tasks import spawn
-from pulsemq.delivery import Outcome
 from pulsemq.errors import Code, DeliveryTimeout, Error, Refused
 from pulsemq.record import Result
 

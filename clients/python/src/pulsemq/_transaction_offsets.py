@@ -33,16 +33,26 @@ class StagedOffset:
         self._consumer, self._partition = consumer, p
         self.offset = self.epoch = -1
         self.acked: list[int] = []  # an abort opens these messages again
+        self._unfinished: Unfinished | None = None  # at the time of a seek
 
     async def require_finished(self) -> None:
         """Raise Unfinished if the offset is past a message that nobody has acked."""
         consumer, p = self._consumer, self._partition
         await consumer._asked.until(lambda: all(c.partition is not p for c in consumer._sending))
         consumer._apply_acks()
+        if self._unfinished:
+            raise self._unfinished
         if p.acks.open is self and p.processed < self.offset:
             when = "before a transaction committed a later offset"
             advice = "Add tx.ack(record, consumer) for every message"
             raise Unfinished(*key_of(p), p.processed, when, advice)
+
+    async def before_seek(self) -> None:
+        """Check the open messages now, because a seek forgets them. The commit raises the error."""
+        try:
+            await self.require_finished()
+        except Unfinished as e:
+            self._unfinished = e
 
     async def write(self, ref: TransactionRef) -> None:
         consumer, p = self._consumer, self._partition
@@ -113,6 +123,7 @@ def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) ->
     acks.open.acked.append(record.offset)
     p.open.close(record.offset, record.offset + 1)
     consumer._looped = None
+    consumer._backoff.reset()
     if record.offset >= acks.open.offset:
         consumer._prefetched.advance(p)
         acks.open.offset = p.gap.stop if record.offset + 1 in p.gap else record.offset + 1

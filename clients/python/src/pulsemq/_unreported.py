@@ -76,9 +76,6 @@ class FailedMessages:
         self._indexes, self._error, self._unreported = set(indexes), error, unreported
         unreported.add(error, len(indexes))
 
-    def unreceived(self, indexes: range) -> Exception | None:
-        return None if self._indexes.isdisjoint(indexes) else self._error
-
     def received(self, indexes: range) -> None:
         before = len(self._indexes)
         self._indexes.difference_update(indexes)

@@ -1,99 +1,13 @@
 """The pending result of a send."""
 
-import asyncio
-from collections.abc import Callable, Generator, Iterable
-from functools import partial
-from itertools import chain, repeat, starmap
+from collections.abc import Callable, Generator
+from itertools import chain, starmap
 from typing import Any
 
-from pulsemq._tasks import Signal
-from pulsemq._unreported import FailedMessages, Unreported
+from pulsemq._handler_call import running_call
+from pulsemq._outcome import Observer, Outcome
 from pulsemq.errors import BatchFailed
 from pulsemq.record import Result
-
-
-class Observer(partial[None]):
-    """A callback that doesn't pass errors to the application, such as an interceptor's."""
-
-
-class Outcome:
-    """The result of one batch. Its messages share it, because a future each would be too slow."""
-
-    _failures: tuple[FailedMessages, ...] = ()
-    loop: asyncio.AbstractEventLoop | None = None  # its producer's, once a handler has sent to it
-
-    def __init__(self) -> None:
-        # By the index of their first record; there are several when the batch was split.
-        self._parts: list[tuple[range, Result | Exception]] = []
-        self.callbacks: list[tuple[int, Callable[[Result | Exception], None]]] = []
-        self.duplicates: dict[int, int] = {}  # by index: the offset of the first with its id
-        self.has_errors = self.split = False
-        self.changed = Signal()
-
-    def set(self, indexes: range, first: Result | Exception) -> None:
-        self.has_errors |= isinstance(first, Exception)  # first, because other threads read both
-        self._parts.append((indexes, first))
-        self.changed.notify()
-        for index, callback in self.callbacks:
-            if index in indexes and (result := self.get(index)):
-                asyncio.get_running_loop().call_soon(callback, result)
-        # A callback may refer to its Delivery, which would be a cycle. Other parts of a split batch
-        # still need theirs.
-        if self.callbacks:
-            self.callbacks = [entry for entry in self.callbacks if entry[0] not in indexes]
-
-    def fail(self, indexes: range, error: Exception, unreported: Unreported) -> None:
-        """Set an error that counts as unreported until the application receives it."""
-        self._failures += (FailedMessages(indexes, error, unreported),)
-        for index, callback in self.callbacks:
-            if index in indexes and not isinstance(callback, Observer):
-                self.received(range(index, index + 1))
-        self.set(indexes, error)
-
-    def received(self, indexes: range) -> None:
-        """Record that the application has received the errors of these messages."""
-        for failure in self._failures:
-            failure.received(indexes)
-
-    def unreceived(self, indexes: range) -> Exception | None:
-        """Return an error of these messages that the application has not received."""
-        for failure in self._failures:
-            if (error := failure.unreceived(indexes)) is not None:
-                return error
-        return None
-
-    def get(self, index: int) -> Result | Exception | None:
-        for indexes, first in self._parts:
-            if index not in indexes:
-                continue
-            if isinstance(first, Exception) or first.offset is None:
-                return first
-            if index in self.duplicates:
-                return first._replace(offset=self.duplicates[index], duplicate=True)
-            offset = first.offset + index - indexes.start
-            return Result(first.topic, first.partition, offset, first.durability, first.duplicate)
-        return None
-
-    def has_all(self, indexes: range) -> bool:
-        """Return whether all of these messages have a result or an error."""
-        if not self._parts:
-            return False
-        if not (self.split or self.has_errors):
-            return True
-        left = len(indexes)
-        for part, _ in self._parts:
-            left -= max(min(part.stop, indexes.stop) - max(part.start, indexes.start), 0)
-        return left == 0
-
-    def get_all(self, indexes: range) -> Iterable[Result | Exception | None]:
-        """Return the results of finished messages. They usually differ only in the offset."""
-        alike = len(indexes) > 1 and not self.duplicates and len(self._parts) == 1
-        first = self.get(indexes.start) if alike else None
-        if not isinstance(first, Result) or first.offset is None:
-            return map(self.get, indexes)
-        offsets = range(first.offset, first.offset + len(indexes))
-        rows = zip(repeat(first.topic), repeat(first.partition), offsets, *map(repeat, first[3:]))
-        return map(tuple.__new__, repeat(Result), rows)
 
 
 class Delivery:
@@ -115,11 +29,17 @@ class Delivery:
             yield from self._outcome.changed.wait().__await__()
         if isinstance(result, Exception):
             self._received()
+            self._handled(result)
             raise result.with_traceback(None)
         return result
 
     def when_done(self, callback: Callable[[Result | Exception], None]) -> None:
-        """Register a callback that receives the result or the error."""
+        """Register a callback that receives the result or the error.
+
+        If a handler registers it, a failure of this send doesn't fail the handler's call.
+        """
+        if not isinstance(callback, Observer):
+            self._handled(None)
         if result := self._outcome.get(self._index):
             if isinstance(result, Exception) and not isinstance(callback, Observer):
                 self._received()
@@ -129,6 +49,10 @@ class Delivery:
 
     def _received(self) -> None:
         self._outcome.received(range(self._index, self._index + 1))
+
+    def _handled(self, raised: Exception | None) -> None:
+        if call := running_call():
+            call.handled([(self._outcome, range(self._index, self._index + 1))], raised)
 
 
 class BatchDelivery:
@@ -151,12 +75,17 @@ class BatchDelivery:
     def __await__(self) -> Generator[Any, None, list[Result]]:
         if failure := (yield from self._wait().__await__()):
             self._received()
+            self._handled(failure)
             raise failure
         return self._results()
 
     def _received(self) -> None:
         for outcome, indexes in self._runs:
             outcome.received(indexes)
+
+    def _handled(self, raised: Exception | None) -> None:
+        if call := running_call():
+            call.handled(self._runs, raised)
 
     async def _wait(self) -> BatchFailed | None:
         failed = False

@@ -17,7 +17,7 @@ from pulsemq._partition import Partition, key_of
 from pulsemq._poll_limit import PollLimit
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._tasks import log, spawn, supervise, within
-from pulsemq.errors import Code, Error, PartitionError, Refused
+from pulsemq.errors import Code, Error, PartitionError, Refused, Unfinished
 from pulsemq.options import Callback, ConsumerOptions, require_positive
 from pulsemq.record import Record
 
@@ -109,6 +109,9 @@ class GroupConsumer(HandingOver):
         handler raises an exception, or one of its sends fails unobserved, this waits for the other
         calls and raises that error. The message is then redelivered.
 
+        To handle a failed send, await it and catch its error before the handler returns. If another
+        task awaits the send, that task must catch the error and end, or the handler must await it.
+
         Temporary errors, gaps and deleted topics are only logged. Canceling this call waits for the
         running handlers, and canceling it again cancels them. A handler that is not async runs on
         the event loop, so it must not block.
@@ -142,6 +145,7 @@ class GroupConsumer(HandingOver):
         self._at_hand = self._reader = self._polled = None
         if (unacked := self._with_open_messages()) and not self._closed:
             raise self._unfinished(unacked, "before the handler loop started")
+        self._backoff.reset()
         self._poll_limit.polling(monotonic())
         self._asked.notify()
         self._handler_loop = HandlerLoop(self, handler, batch_size, interruptible=interruptible)
@@ -206,29 +210,32 @@ class GroupConsumer(HandingOver):
     async def commit(self) -> None:
         """Ack the messages of the last read, commit, and wait until the commit is durable.
 
-        Raises Unfinished if a message of an earlier read, or of a loop that has exited, is unacked.
+        If a message of an earlier read, or of a loop that has exited, is unacked, this stores the
+        offsets before it, raises Unfinished, and the message is redelivered.
+        It also covers the handler calls that have returned, so it first waits for their sends.
         It never acks a handler's message, or the last read if on_revoked is the caller.
         It also stores the start position of partitions that have returned no message yet.
         This fails for a partition whose transaction is open, or has aborted since the last poll.
         After close, it raises STALE_EPOCH if another member has taken over, or if on_revoked
         has started and is not the caller.
         """
+        await self._cover_returned_calls()
         # The last commit of revoked partitions may be storing the same offsets.
         await self._asked.until(lambda: not self._committing_revoked)
         self._heard = monotonic()
         self._apply_acks()
         self._has_acked = True
         p, discarded = self._ack_last_read()
+        unfinished = self._give_back_unacked()
         for touched in self._touched:
             self._prefetched.advance(touched)
         late = [q for q in self._closed_with.values() if q.uncommitted_before(q.processed)]
         pending = list(dict.fromkeys(self._uncommitted() + [q for q in late if not q.surrendered]))
         blocked = [key_of(q) for q in pending if q.acks.blocked]
-        for q in pending:
-            if not q.acks.blocked:
-                q.collected.runs.clear()
         for error in await self._commit_all(pending):
             raise error
+        if unfinished:
+            raise unfinished
         for topic, number in blocked:
             raise Refused.of(
                 Code.INVALID_TRANSACTION_STATE,
@@ -241,28 +248,42 @@ class GroupConsumer(HandingOver):
         if p and moved and p.uncommitted_before(p.position):
             raise Refused.of(Code.STALE_EPOCH, "the last message's partition was reassigned")
 
+    async def _cover_returned_calls(self) -> None:
+        """Let a commit store the calls that have returned, but not those that return meanwhile."""
+        for p in (*self._touched, *self._closed_with.values()):
+            if not p.acks.blocked:
+                p.collected.runs.clear()
+        returned = self._sending.copy()
+        for call in returned:
+            call.collects = False
+        await self._asked.until(lambda: returned.isdisjoint(self._sending))
+
     def _ack_last_read(self) -> tuple[Partition | None, bool]:
         """Return the partition of the acked read, and whether on_revoked may have discarded it."""
-        p = last = self._at_hand or self._abandoned
+        p = self._at_hand or self._abandoned
         discarded = False
         if self._revoking and revoking_consumer.get() is self:
             p = None  # the application may still be working on it, or may have failed
         elif p and p is self._abandoned and (self._revoking or p.surrendered):
             discarded, p = p.uncommitted_before(p.position), None
-        elif p and not p.acks.blocked:
-            if self._loop_exited and p.open.first(self._last_base):
-                others = [q for q in self._with_open_messages() if q is not p]
-                raise self._unfinished([p, *others], "before its loop exited")
+        elif p and not p.acks.blocked and not self._loop_exited and p.open.first(self._last_base):
             p.open.close(self._last_base, END)
             self._looped = None
+            self._backoff.reset()
             self._asked.notify()
+        return p, discarded
+
+    def _give_back_unacked(self) -> Unfinished | None:
+        """Give back the messages that a commit can't ack, and return the error for them."""
+        last = self._at_hand or self._abandoned
         open_ones = [] if self._handler_loop else self._with_open_messages()
         if earlier := [q for q in open_ones if q is not last or q.processed < self._last_base]:
             later = [q for q in open_ones if q not in earlier]
-            raise self._unfinished(
-                earlier + later, "before commit(), which acks only the last read"
-            )
-        return p, discarded
+            when = "before commit(), which acks only the last read"
+            return self._unfinished(earlier + later, when)
+        if open_ones and self._loop_exited and revoking_consumer.get() is not self:
+            return self._unfinished(open_ones, "before its loop exited")
+        return None
 
     async def close(self, timeout: float = 30.0) -> None:
         """Commit the acked messages and leave the group. Unacked messages are redelivered.

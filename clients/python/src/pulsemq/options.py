@@ -55,7 +55,7 @@ class ProducerOptions(TypedDict, total=False):
 
     A batch waits only while its own partition, or at least four others, have requests in flight.
     The default is 1 ms, and up to 25 ms while thousands of messages are pending on many partitions.
-    The limit is a thirtieth of delivery_timeout. Batches wait longer while the event loop is busy.
+    Batches wait longer while the event loop is busy.
     """
     batch_bytes: int
     """The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB."""

@@ -16,8 +16,9 @@ from pulsemq._arguments import reject_generator, to_bytes, to_int
 from pulsemq._backoff import retry
 from pulsemq._batch import HEADER_BYTES, PLAIN_MAX, PLAIN_OVERHEAD
 from pulsemq._cluster import Cluster, Topic
-from pulsemq._handler_call import HandlerCall, current_call, part_of_call
+from pulsemq._handler_call import HandlerCall, current_call, part_of_call, running_call
 from pulsemq._headers import Headers
+from pulsemq._outcome import Observer, Outcome
 from pulsemq._partitioner import HASH_BITS, murmur2, murmur2_all, partition_for
 from pulsemq._pending_senders import PendingSenders
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
@@ -26,7 +27,7 @@ from pulsemq._send_queue import SendQueue
 from pulsemq._sender import Batch, Sender
 from pulsemq._tasks import Closing, Signal, log, within
 from pulsemq._unreported import Unreported
-from pulsemq.delivery import BatchDelivery, Delivery, Observer, Outcome
+from pulsemq.delivery import BatchDelivery, Delivery
 from pulsemq.errors import BufferFull, Closed, Code, DeliveryTimeout, Error, Refused
 from pulsemq.message import Message, Messages, _encode, _Encoded
 from pulsemq.options import Attributes, require_one_of, require_positive
@@ -73,7 +74,6 @@ class Producer(Closing):
         self._pending = PendingSenders(delivery_timeout)
         # A batch accepts records for this many seconds, because they share its deadline.
         self._open_max = delivery_timeout / 30
-        linger = None if linger is None else min(linger, self._open_max)
         self._send_queue = SendQueue(linger, lambda: self._held)
         self._batch_bytes = min(batch_bytes, cluster.limits.batch_bytes_max)
         self._batch_records = min(batch_records, cluster.limits.batch_records_max)
@@ -292,8 +292,8 @@ class Producer(Closing):
         return await self._submit_encoded(topic, _encode(messages))
 
     async def _submit_encoded(self, topic: str, messages: _Encoded) -> BatchDelivery:
-        delivery, call = BatchDelivery(), current_call.get()
-        with _sending(call if call and not call.returned else None, delivery._runs):
+        delivery = BatchDelivery()
+        with _sending(running_call(), delivery._runs):
             await self._submit_each(topic, messages, delivery)
         return delivery
 

@@ -30,6 +30,7 @@ from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import reason_for
 from pulsemq._recovery import Recovery
 from pulsemq._tasks import Closing, Signal, log, spawn, supervise, within
+from pulsemq._unfinished_backoff import UnfinishedBackoff
 from pulsemq.errors import Code, Error, Undecodable, Unfinished
 from pulsemq.interceptor import notify_received
 from pulsemq.options import Start, require_positive, require_start
@@ -112,6 +113,7 @@ class QueueConsumer(Closing):
         # The background acks of other threads. Every read and every tick sends them.
         self._acks: deque[QueueMessage] = deque()
         self._sending = JobSends(self)
+        self._backoff = UnfinishedBackoff()
         self._granting = False
         self._refill_at = 0  # ask for more jobs when no more than this many are ready
         self._turn_ends = 0.0
@@ -182,6 +184,9 @@ class QueueConsumer(Closing):
                 raise self._errors.popleft()
             if self._failure:
                 raise self._failure
+            if self._backoff.failing and (seconds := self._backoff.remaining()):
+                await within(seconds, self._arrived.wait())
+                continue
             if ready := self._ready if self._stale else self._prefetched:  # saves a call per job
                 message = ready.popleft()
                 message._begun = self._pace.progress_at = monotonic()
@@ -204,7 +209,7 @@ class QueueConsumer(Closing):
             self._running[task] = [message]
             try:
                 yield message
-                if not message.settled:
+                if not message.settled or self._backoff.failing:
                     self._require_settled([message], batch=False)
             except BaseException:
                 self._abandon([message], task)
@@ -248,7 +253,10 @@ class QueueConsumer(Closing):
                 job._settle(Settlement.NACK, self._report, 0, str(unfinished))
                 error = error or unfinished
         if error:
+            self._backoff.failed()
             raise error
+        if jobs and self._backoff.failing:
+            self._backoff.reset()
 
     async def _confirm_after_close(self, task: object) -> None:
         """Wait for the outcomes of a loop that called close, because that close couldn't."""
@@ -400,13 +408,13 @@ class QueueConsumer(Closing):
                     if (outcome := handler(taken)) is not None and inspect.isawaitable(outcome):
                         timeouts.handlers[task] = jobs
                         try:
-                            outcome = await outcome
+                            outcome = await call.watch(outcome, task)
                         finally:
                             del timeouts.handlers[task]
                             if task in timeouts.canceled:
                                 timeouts.end_canceled_call(task)
                 finally:
-                    call.returned = True
+                    call.end()
                 if outcome is not None:
                     require_finished(outcome)
         except (Exception, asyncio.CancelledError) as e:

@@ -36,7 +36,8 @@ class QueueMessage(LazyRecord):
     Attributes:
         attempt: The number of this delivery attempt, starting at 1.
         last: Whether this is the final attempt. If it fails, the job is dead-lettered.
-        lost: Whether the lease was lost, in which case another worker may have the job.
+        lost: Whether the lease was lost, or has expired during an outage. Another worker may
+            then have the job.
     """
 
     key: bytes | None
@@ -53,6 +54,7 @@ class QueueMessage(LazyRecord):
     # Most jobs never change these, and defaults in the class make a job cheaper to create.
     lost = False
     _extending = False
+    _renewed_until: float | None = None  # the end of the lease, once a renewal is confirmed
     _answered: tuple[int, float, asyncio.Future[None]] | None = None  # for a repeated outcome
     _transaction: Transaction | None = None  # the open one that acks it
     _holding = False  # the broker may hold it for that transaction, so renewals can fail
@@ -139,6 +141,13 @@ class QueueMessage(LazyRecord):
         """Return whether the job is unsettled and its latest lease has not ended."""
         return not (self.settled or self.lost) and now < self._extend_at + self._lease_seconds / 2
 
+    def _lose_if_expired(self, now: float) -> None:
+        """Lose a running job whose last confirmed lease has ended during an outage."""
+        if self._source._queue._member.outage_max is None:  # its leases outlast any outage
+            return
+        if now >= (self._renewed_until or self._arrived_at + self._lease_seconds):
+            self._lose("its lease has expired while the broker was unreachable")
+
     def _require_unsettled(self) -> None:
         self._source._queue._apply_acks()
         if self.settled:
@@ -192,6 +201,7 @@ class QueueMessage(LazyRecord):
             return
         if how == Settlement.EXTEND:
             self._extend_at = monotonic() + self._lease_seconds / 2
+            done = partial(self._extended, monotonic() + delay, done)
         elif self._transaction:
             self._deferred = self._deferred or partial(self._settle, how, done, delay, reason)
             return
@@ -204,6 +214,15 @@ class QueueMessage(LazyRecord):
             reason = cut(reason)
         what = (self.attempt, how, round(delay * 1000) if delay else 0, reason)
         self._source.settler.add(self._row[OFFSET], what, done, 1, deferrable)
+
+    def _extended(
+        self, until: float, done: Callable[[Error | None], None], error: Error | None
+    ) -> None:
+        if not error:
+            self._renewed_until = until
+        elif error.retriable:
+            self._lose_if_expired(monotonic())
+        done(error)
 
     def _keep(self) -> None:
         """Extend the lease on the application's behalf, or reclaim the rest of the last one."""

@@ -25,6 +25,7 @@ from pulsemq._blocking_token import BlockingToken
 from pulsemq._group_loop import BlockingLoop
 from pulsemq._handler_threads import HandlerFailed, HandlerThreads
 from pulsemq._loop import Loop
+from pulsemq._outcome import Observer
 from pulsemq._reading import Reading
 from pulsemq._reply import Reply
 from pulsemq._row import LazyRecord
@@ -32,7 +33,6 @@ from pulsemq._send_future import BatchFuture, SendFuture
 from pulsemq._tasks import keeping, spawn
 from pulsemq._threads import relay
 from pulsemq._unreported import raise_together
-from pulsemq.delivery import Observer
 from pulsemq.errors import Closed, SendsFailed
 from pulsemq.message import Message, Messages, _encode, _Encoded
 from pulsemq.options import (

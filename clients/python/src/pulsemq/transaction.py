@@ -13,6 +13,7 @@ from pulsemq._arguments import to_bytes, to_int
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
 from pulsemq._headers import Headers
+from pulsemq._outcome import Outcome
 from pulsemq._partitioner import partition_for
 from pulsemq._sender import Batch
 from pulsemq._tasks import log, shared, spawn
@@ -25,7 +26,6 @@ from pulsemq._transaction_writes import (
     hold,
     hold_requests,
 )
-from pulsemq.delivery import Outcome
 from pulsemq.errors import Closed, Code, Error, OutcomeUnknown, Refused, TransactionAborted
 from pulsemq.group import GroupConsumer
 from pulsemq.options import Attributes

@@ -149,12 +149,12 @@ class Worker:
                 if (result := self._handler(taken)) is not None:
                     require_finished(result)
         except BaseException as e:  # SystemExit would end only this thread
-            call.returned = True
+            call.end()
             log.warning("the handler of group %r raised an exception", self._group, exc_info=True)
             with contextlib.suppress(Closed):
                 loop.wait(partial(consumer._fail, call, jobs, e))
         else:
-            call.returned = True
+            call.end()
             loop.post(partial(consumer._returned, call, jobs))
         finally:
             del consumer._timeouts.handlers[threading.get_ident()]
