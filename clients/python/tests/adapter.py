@@ -9,7 +9,7 @@ import ssl
 import sys
 import tracemalloc
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import AsyncIterator, Iterable
 from datetime import UTC, datetime
 from functools import partial
 from typing import Any
@@ -18,7 +18,7 @@ import pulsemq
 
 Fields = dict[str, Any]
 
-TIMES = ("timeout", "interval", "keepalive", "delay", "ttl", "linger", "wait")
+TIMES = ("timeout", "interval", "keepalive", "delay", "ttl", "linger", "wait", "give_up_after")
 NUMBERS = (
     "bytes",
     "records",
@@ -169,10 +169,14 @@ class Reader:
 
         async def send(message: Any) -> None:
             if f.get("observe") == "true":
-                with contextlib.suppress(pulsemq.Error):
-                    await producer.send(f["to"], message.value)
+                with contextlib.suppress(pulsemq.Error, TimeoutError):
+                    await asyncio.wait_for(
+                        producer.send(f["to"], message.value), f.get("give_up_after")
+                    )
             else:
                 await producer.submit(f["to"], message.value)
+            if f.get("ack") == "true":
+                self.sdk.ack(message)
 
         async def send_each(messages: list[Any]) -> None:
             for message in messages:
@@ -194,6 +198,7 @@ class Consumer(Reader):
         super().__init__()
         self.sdk, self.told = sdk, told
         self.decodes = self.acks_reads = False
+        self.loop: AsyncIterator[pulsemq.Record] | None = None
 
     def ack_returned(self) -> None:
         returned, self.returned = self.returned, []
@@ -207,13 +212,15 @@ class Consumer(Reader):
     async def next(self, f: Fields) -> pulsemq.Record:
         if self.acks_reads:
             self.ack_returned()
-        found: pulsemq.Record = await anext(self.sdk)
+        if self.loop is None:
+            self.loop = aiter(self.sdk)
+        found = await anext(self.loop)
         self.last = found
         try:
             if self.decodes:
                 found.decode(int)
         except pulsemq.Undecodable:
-            aiter(self.sdk)  # the exception has ended the loop, so start a new one
+            self.loop = None  # the exception has ended the loop
             raise
         self.keep(found, found, f)
         return found
@@ -221,6 +228,9 @@ class Consumer(Reader):
     async def call(self, verb: str, topic: str, _: str, f: Fields) -> Fields | None:
         if verb == "next":
             return record(await self.next(f))
+        if verb == "leave":
+            self.loop = None
+            return None
         summary = Summary()
         if verb == "poll":
             if self.acks_reads:

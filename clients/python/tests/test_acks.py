@@ -78,24 +78,6 @@ def test_reads_back_off_after_the_second_unfinished() -> None:
     simulate(test)
 
 
-def test_a_workers_loop_backs_off_after_the_second_unfinished() -> None:
-    async def test(client: Client, nodes: Nodes) -> None:
-        worker, polling = await start_worker(client, nodes)
-        push(nodes)
-        (await polling).ack(wait=False)
-        waits = []
-        for _ in range(3):
-            await asyncio.sleep(0.002)
-            push(nodes)
-            nodes.reset_log()
-            with pytest.raises(Unfinished):
-                _ = [job async for job in worker]
-            waits.append(nodes.ms)
-        assert max(waits[:2]) < 5 < waits[2]
-
-    simulate(test)
-
-
 def test_an_ack_copies_its_list() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         group = Group(nodes)

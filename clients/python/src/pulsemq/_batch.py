@@ -251,6 +251,8 @@ class Batch:
         new, short = tuple.__new__, _SHORT
         at, last_delta, stamp = 0, 0, time
         left, alike = self.count, True
+        headers: tuple[Header, ...] = ()
+        last_encoded, last_headers = b"", headers
         try:
             while left:
                 # Function calls are slow, so the usual numbers are looked up in place.
@@ -268,10 +270,13 @@ class Batch:
                 size, size_width = short[area[at]][area[at + 1]] or _read_varint(area, at)
                 at += size_width
                 value = None if size < 0 else area[at : (at := at + size)]
-                if area[at]:
-                    headers, at = _read_headers(area, at)
-                else:
+                if not area[at]:
                     headers, at = (), at + 1
+                elif (encoded := area[at:end]) == last_encoded:  # they often repeat
+                    headers, at = last_headers, at + len(encoded)
+                else:
+                    headers, at = _read_headers(area, at)
+                    last_encoded, last_headers = encoded, headers
                 if at != end:
                     raise Malformed(f"a record in the batch at offset {base} is truncated")
                 if delta != last_delta:

@@ -6,10 +6,12 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from functools import wraps
+from types import CoroutineType
 from typing import Any
 
+from pulsemq._arguments import require_finished
 from pulsemq._outcome import Outcome
-from pulsemq._task_errors import TaskErrors, first_unhandled, watching
+from pulsemq._task_errors import TaskErrors, first_unhandled, resume
 from pulsemq._tasks import spawn
 from pulsemq.errors import Error
 from pulsemq.record import Result
@@ -40,10 +42,25 @@ class HandlerCall:
     _task_errors: TaskErrors | None = None
     _failure: Exception | None = None
 
-    def watch(self, result: Awaitable[object], task: asyncio.Task[Any] | None) -> Awaitable[object]:
-        """Wrap an async handler's result, to learn which errors of other tasks reach it."""
-        self._task, self._task_errors = task, {}
-        return watching(result, self._task_errors)
+    def start(self, result: Any, task: asyncio.Task[Any] | None) -> Awaitable[None] | None:
+        """Run what a handler has returned until it first waits. Return the remainder, if any.
+
+        If the handler runs in a task, the call also tracks the errors that other tasks get.
+        """
+        if type(result) is not CoroutineType:
+            if not inspect.isawaitable(result):
+                require_finished(result)
+                return None
+            result = _awaiting(result)
+        self._task = task
+        try:
+            awaited = result.send(None)
+        except StopIteration as stop:
+            if stop.value is not None:
+                require_finished(stop.value)
+            return None
+        self._task_errors = self._task_errors or {}
+        return resume(result, awaited, self._task_errors)
 
     def end(self) -> None:
         """Record that the handler has returned."""
@@ -63,9 +80,11 @@ class HandlerCall:
         """Record that a send raises an error in the current task."""
         if self.returned:
             self._failure = self._failure or error
-        elif self._task and self._task_errors is not None:
+        elif self._task:
             task = asyncio.current_task()
             if task and task is not self._task and task.get_loop() is self._task.get_loop():
+                if self._task_errors is None:
+                    self._task_errors = {}
                 self._task_errors[task] = error
 
     def _unhandled(self, outcome: Outcome, indexes: range) -> Exception | None:
@@ -158,6 +177,10 @@ class HandlerCall:
             elif outcome.loop:
                 with suppress(RuntimeError):  # that client has ended
                     outcome.loop.call_soon_threadsafe(_forget, outcome, indexes)
+
+
+async def _awaiting(result: Awaitable[object]) -> object:
+    return await result
 
 
 def _forget(outcome: Outcome, indexes: range) -> None:

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
 from collections.abc import Callable
 from dataclasses import dataclass
 from time import monotonic
-from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
-from pulsemq._arguments import require_finished
 from pulsemq._cluster import TOPIC_GONE
 from pulsemq._handler_call import HandlerCall, SendingCalls, current_call
 from pulsemq._partition import Partition
@@ -168,12 +165,9 @@ class HandlerLoop:
         try:
             for record in records if consumer._interceptors else ():
                 notify_received(consumer._interceptors, record, consumer._group)
-            outcome = self._handler(records)
-            if type(outcome) is CoroutineType or inspect.isawaitable(outcome):
-                # A blocking handler gets its errors from tasks of the SDK, which need no watching.
-                outcome = await (call.watch(outcome, task) if self._interruptible else outcome)
-            if outcome is not None:
-                require_finished(outcome)
+            result = self._handler(records)
+            if result is not None and (remainder := call.start(result, call.task)):
+                await remainder
             succeeded = True
         except (Exception, asyncio.CancelledError) as e:
             if not call.canceled:

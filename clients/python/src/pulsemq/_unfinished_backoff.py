@@ -11,12 +11,12 @@ class UnfinishedBackoff:
     __slots__ = ("_backoff", "_resume_at", "failing")
 
     def __init__(self) -> None:
-        self._backoff, self._resume_at = Backoff(), 0.0
+        self._backoff = Backoff()
+        self._resume_at: float | None = 0.0  # None until the read that has to wait starts
         self.failing = False  # no message was finished since the last Unfinished
 
     def failed(self) -> None:
-        if self.failing:
-            self._resume_at = monotonic() + self._backoff.next()
+        self._resume_at = None if self.failing else 0.0
         self.failing = True
 
     def reset(self) -> None:
@@ -24,5 +24,7 @@ class UnfinishedBackoff:
         self._resume_at, self.failing = 0.0, False
 
     def remaining(self) -> float:
-        """Return how many seconds the next read has to wait."""
+        """Return how many seconds a read still has to wait."""
+        if self._resume_at is None:
+            self._resume_at = monotonic() + self._backoff.next()
         return max(self._resume_at - monotonic(), 0)

@@ -1,7 +1,6 @@
 """Work queues, in which each job goes to one worker and is acked individually."""
 
 import asyncio
-import inspect
 import sys
 from collections import defaultdict, deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
@@ -10,7 +9,7 @@ from functools import partial
 from time import monotonic
 from typing import Any, Literal, overload
 
-from pulsemq._arguments import reject_generator, require_batch_size, require_finished
+from pulsemq._arguments import reject_generator, require_batch_size
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._handle_timeout import HandleTimeout, Running
@@ -30,7 +29,6 @@ from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import reason_for
 from pulsemq._recovery import Recovery
 from pulsemq._tasks import Closing, Signal, log, spawn, supervise, within
-from pulsemq._unfinished_backoff import UnfinishedBackoff
 from pulsemq.errors import Code, Error, Undecodable, Unfinished
 from pulsemq.interceptor import notify_received
 from pulsemq.options import Start, require_positive, require_start
@@ -113,7 +111,6 @@ class QueueConsumer(Closing):
         # The background acks of other threads. Every read and every tick sends them.
         self._acks: deque[QueueMessage] = deque()
         self._sending = JobSends(self)
-        self._backoff = UnfinishedBackoff()
         self._granting = False
         self._refill_at = 0  # ask for more jobs when no more than this many are ready
         self._turn_ends = 0.0
@@ -184,9 +181,6 @@ class QueueConsumer(Closing):
                 raise self._errors.popleft()
             if self._failure:
                 raise self._failure
-            if self._backoff.failing and (seconds := self._backoff.remaining()):
-                await within(seconds, self._arrived.wait())
-                continue
             if ready := self._ready if self._stale else self._prefetched:  # saves a call per job
                 message = ready.popleft()
                 message._begun = self._pace.progress_at = monotonic()
@@ -209,7 +203,7 @@ class QueueConsumer(Closing):
             self._running[task] = [message]
             try:
                 yield message
-                if not message.settled or self._backoff.failing:
+                if not message.settled:
                     self._require_settled([message], batch=False)
             except BaseException:
                 self._abandon([message], task)
@@ -253,10 +247,7 @@ class QueueConsumer(Closing):
                 job._settle(Settlement.NACK, self._report, 0, str(unfinished))
                 error = error or unfinished
         if error:
-            self._backoff.failed()
             raise error
-        if jobs and self._backoff.failing:
-            self._backoff.reset()
 
     async def _confirm_after_close(self, task: object) -> None:
         """Wait for the outcomes of a loop that called close, because that close couldn't."""
@@ -405,18 +396,17 @@ class QueueConsumer(Closing):
         try:
             with self._processing(jobs):
                 try:
-                    if (outcome := handler(taken)) is not None and inspect.isawaitable(outcome):
+                    result = handler(taken)
+                    if result is not None and (remainder := call.start(result, task)):
                         timeouts.handlers[task] = jobs
                         try:
-                            outcome = await call.watch(outcome, task)
+                            await remainder
                         finally:
                             del timeouts.handlers[task]
                             if task in timeouts.canceled:
                                 timeouts.end_canceled_call(task)
                 finally:
                     call.end()
-                if outcome is not None:
-                    require_finished(outcome)
         except (Exception, asyncio.CancelledError) as e:
             # A CancelledError can also come from a subtask that the handler awaited.
             if isinstance(e, asyncio.CancelledError) and task and task.cancelling():
