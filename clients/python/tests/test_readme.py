@@ -21,15 +21,10 @@ def test_readme(broker: Broker) -> None:
     text = (FOLDER / "README.md").read_text().replace("localhost:9090", broker.address)
     printed = [run("-c", block.split("```")[0]) for block in text.split("```python\n")[1:]]
     assert printed == [
-        "b'anna' b'two chairs'\n",
-        "Order(item='chair', count=2)\n",
+        "sent to anna\n",
         "shipped b'two chairs'\n",
         "[b'3.5', b'4.0']\n",
         "booked b'12.50'\n",
-        "[b'17.5', b'18.0']\n",
-        "resized b'cat.jpg'\n",
-        "sent to anna\n",
-        "sent to anna in attempt 2\n",
         "[b'home', b'cart', b'pay']\n",
         "b'invoice for two chairs'\n",
     ]

@@ -216,8 +216,6 @@ class HandlerLoop:
             if call.sends and not call.canceled:  # handle raises the handler's own error
                 call.forget_sends()
         elif call.sends:
-            if call.moves != p.moves:
-                p.earlier_calls.add(call)
             consumer._sending.add(call)
             self._sends.add(call)
         else:

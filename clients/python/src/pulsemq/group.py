@@ -36,6 +36,9 @@ class GroupConsumer(HandingOver):
 
     A read raises Unfinished if the previous one has an unacked message, which is then redelivered.
     With commit_interval=None, each message may stay unacked for poll_interval.
+
+    After a for loop's break or exception, the next read returns its unacked message again. If you
+    keep the iterator, or call next on the consumer, commit still counts as an ack of the last read.
     """
 
     def __init__(
@@ -108,6 +111,9 @@ class GroupConsumer(HandingOver):
         A message is processed when the handler has returned and its sends are stored. If the
         handler raises an exception, or one of its sends fails unobserved, this waits for the other
         calls and raises that error. The message is then redelivered.
+
+        A rebalance waits for a call for three quarters of rebalance_timeout, and the consumer
+        leaves its group after poll_interval. Both cancel the call, and its message is redelivered.
 
         To handle a failed send, await it and catch its error before the handler returns. If another
         task awaits the send, that task must catch the error and end, or the handler must await it.
@@ -215,6 +221,8 @@ class GroupConsumer(HandingOver):
         It also covers the handler calls that have returned, so it first waits for their sends.
         It never acks a handler's message, or the last read if on_revoked is the caller.
         It also stores the start position of partitions that have returned no message yet.
+        After a temporary error, the commit is retried in the background. After STALE_EPOCH, the
+        partition's new owner receives the messages again.
         This fails for a partition whose transaction is open, or has aborted since the last poll.
         After close, it raises STALE_EPOCH if another member has taken over, or if on_revoked
         has started and is not the caller.

@@ -40,7 +40,12 @@ class ConnectOptions(TypedDict, total=False):
     credentials: tuple[str, str] | None
     """A user name and password for SCRAM-SHA-256."""
     token: Token | None
-    """A JSON Web Token, or a function that returns one for each new connection and renewal."""
+    """A JSON Web Token, or a function that returns one for each new connection and renewal.
+
+    The function should cache its token. If it later fails or returns a rejected token, consumers
+    keep trying without an error. Give a blocking function a timeout: each call that hangs keeps a
+    thread, and the client stops calling it at 256 threads.
+    """
     allow_plaintext_token: bool
     """Whether the token may be sent over mq:// to a host other than loopback. Default: False."""
     interceptors: Sequence[Interceptor]
@@ -95,7 +100,7 @@ class SendOptions(Attributes, total=False):
     key: bytes | str | None
     """The message key. Messages with the same key go to the same partition."""
     headers: Headers
-    """The message headers, as a mapping or as pairs."""
+    """The message headers, as a mapping or as pairs. To resend a message's, remove mq-id first."""
     partition: int | None
     """The partition. Default: chosen by the key."""
     timestamp: int | None
@@ -129,7 +134,10 @@ class ConsumerOptions(TypedDict, total=False):
 
 class MemberOptions(TypedDict, total=False):
     pattern: str
-    """A regular expression. Topics whose entire name matches are also consumed."""
+    """A regular expression. Topics whose entire name matches are also consumed.
+
+    That includes topics that are created later, but not a matching topic's dead-letter topic.
+    """
     instance: str
     """A name for static membership.
 
@@ -153,7 +161,9 @@ class GroupOptions(ConsumerOptions, MemberOptions, total=False):
     """The interval between commits of the acked messages. Default: 1.
 
     None selects manual mode, which allows a read while earlier messages are unacked. Acks are then
-    committed every second, but a handler's unacked messages only by commit.
+    committed every second, but a handler's unacked messages only by commit. The consumer doesn't
+    limit unacked messages, so bound your own backlog. A rebalance waits up to three quarters of
+    rebalance_timeout for their acks, unless you pass on_revoked to write and ack there.
     """
     commit_start: bool
     """Whether a new group stores its start immediately, even in manual mode. Default: True.

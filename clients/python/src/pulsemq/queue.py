@@ -336,7 +336,9 @@ class QueueConsumer(Closing):
         """Like handle, but call the handler with the batches of poll_batch.
 
         The jobs that the handler has not settled are acked when it returns. If it raises, they are
-        retried one at a time. Up to concurrency batches run at the same time.
+        retried one at a time. Up to concurrency batches run at the same time, and one more is
+        prefetched. For slow jobs, choose a small size, so that other workers get their share. A
+        crash costs every unacked job an attempt, including the prefetched ones.
         """
         reject_generator(handler)
         await self._handle(partial(self._take_batch, batch_size), lambda jobs: handler(jobs.copy()))

@@ -49,7 +49,12 @@ class Transaction:
 
     The transaction commits when the block ends, and aborts if the block raises an exception. A
     failed send or ack also aborts it, even if you catch the error. So does a send that you forget
-    to await.
+    to await, and a nack, reject, release or snooze of a job that it has acked. It times out after
+    10 seconds by default, and doesn't cover work outside PulseMQ.
+
+    In a consumer group, it may span several reads, and aborts if it would commit past an unacked
+    message. Run one transaction at a time for each partition. After an abort, discard the messages
+    that you still have, because the next read returns them again.
 
     Raises:
         TransactionAborted: Nothing took effect. The exception's cause says why.
