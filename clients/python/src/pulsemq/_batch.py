@@ -265,6 +265,8 @@ class Batch:
                 at += offset_width
                 if area[at] == _NULL:
                     key, at = None, at + 1
+                elif (first := area[at]) < 0x80 and not first & 1:  # a size below 64
+                    key = area[at + 1 : (at := at + 1 + (first >> 1))]
                 else:
                     key, at = _read_sized(area, at)
                 size, size_width = short[area[at]][area[at + 1]] or _read_varint(area, at)

@@ -178,7 +178,7 @@ class HandlerLoop:
             call.end()
             if call.canceled and call.task:
                 task.uncancel()
-            if consumer._hung.get(p.place) is call:
+            if consumer._hung and consumer._hung.get(p.place) is call:
                 del consumer._hung[p.place]
                 self.detach_hung_calls()
             else:
@@ -222,29 +222,38 @@ class HandlerLoop:
             self._close_messages(call, call.offsets.stop)
         if p.acks.rewind:
             consumer._rewind_soon()
-        consumer._asked.notify()
-        consumer._fetcher.arrived.notify()  # an idle task may now read this partition
+        if consumer._asked.waiting:
+            consumer._asked.notify()
+        if consumer._fetcher.arrived.waiting:  # an idle task may now read this partition
+            consumer._fetcher.arrived.notify()
 
     def _sends_ended(self, calls: list[Call], failure: Exception | None) -> None:
-        consumer = self._consumer
-        first, end = None, 0  # consecutive calls are closed together
-        for call in calls:
-            if call not in consumer._sending:  # a handover has stopped waiting for it
-                continue
-            consumer._sending.remove(call)
-            if failure is not None:
+        consumer, sending = self._consumer, self._consumer._sending
+        calls = [call for call in calls if call in sending]  # a handover stops waiting for some
+        sending.difference_update(calls)
+        if failure is None:
+            self._close_calls(calls)
+        else:
+            for call in calls:
                 call.forget_sends()
                 consumer._give_back_call(call)
                 self._stop(failure)
+        consumer._asked.notify()
+
+    def _close_calls(self, calls: list[Call]) -> None:
+        """Close the messages of successful calls, with one step for consecutive ones."""
+        first, end = None, 0
+        for call in calls:
+            p = call.partition
+            if call.moves != p.moves:
+                p.earlier_calls.discard(call)
                 continue
-            call.partition.earlier_calls.discard(call)
             if not (
                 first
                 and call.offsets.start == end
-                and call.partition is first.partition
-                and call.moves == first.moves
+                and p is first.partition
                 and call.collects == first.collects
-                and not call.partition.acks.rewind
+                and not p.acks.rewind
             ):
                 if first:
                     self._close_messages(first, end)
@@ -252,7 +261,6 @@ class HandlerLoop:
             end = call.offsets.stop
         if first:
             self._close_messages(first, end)
-        consumer._asked.notify()
 
     def _close_messages(self, call: Call, end: int) -> None:
         """Close the messages from a successful call's first offset up to end."""
