@@ -13,7 +13,7 @@ import pulsemq
 from pulsemq._address import Address
 from pulsemq._dialer import Dialer
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
-from pulsemq._protocol.metadata import MetadataBroker, MetadataRequest
+from pulsemq._protocol.metadata import MetadataBroker, MetadataRequest, TopicSelection
 from pulsemq._protocol.produce import ProduceRequest
 from pulsemq._protocol.shared import Failure
 from pulsemq._tasks import fail
@@ -45,12 +45,14 @@ class Nodes:
     """Three nodes that respond in 1 ms. Every topic has the partitions in leaders."""
 
     def __init__(self) -> None:
-        self.leaders, self.epoch = [1] * 128, 1
+        self.leaders, self._epoch = [1] * 128, 1
+        self._waiting: list[Callable[[], None]] = []  # each responds to a watch
+        self.holds_watches = True  # a 0.9 broker responds immediately
         self.down: set[int] = set()  # these nodes refuse connections
         self.gone: set[int] = set()  # attempts to connect to these nodes hang
         self.silent: set[int] = set()  # these nodes respond to nothing
         self.lags: dict[int, float] = {}  # by node, how much later its responses arrive
-        self.failure_timeout_ms = 0
+        self._names: dict[str, None] = {}  # of the topics that were looked up
         self.routes: dict[int, int] = {}  # the ports that lead to another node
         self.connections: list[_Connection] = []
         # Each handler returns a response, an Error, or None to never respond.
@@ -67,11 +69,34 @@ class Nodes:
     def reset_log(self) -> None:
         """Forget the requests so far, and count milliseconds from now."""
         self.log: list[Sent] = []
+        self.watch_log: list[Sent] = []  # the leader watch's METADATA requests are only here
         self._began = self._clock.now
 
     @property
     def ms(self) -> int:
         return round((self._clock.now - self._began) * 1000)
+
+    @property
+    def epoch(self) -> int:
+        """The metadata epoch, and the leader epoch of every partition."""
+        return self._epoch
+
+    @epoch.setter
+    def epoch(self, epoch: int) -> None:
+        self._epoch = epoch
+        while self._waiting:
+            self._waiting.pop()()
+
+    def hold(self, respond: Callable[[], None]) -> None:
+        """Respond to a watch after a second, or when the epoch changes."""
+
+        def expire() -> None:
+            if respond in self._waiting:
+                self._waiting.remove(respond)
+                respond()
+
+        self._waiting.append(respond)
+        asyncio.get_running_loop().call_later(1, expire)
 
     def sent(self, kind: type) -> list[Sent]:
         return [sent for sent in self.log if isinstance(sent.request, kind)]
@@ -81,9 +106,10 @@ class Nodes:
             SimpleNamespace(leader=n, leader_epoch=self.epoch, replicas=[1, 2, 3])
             for n in self.leaders
         ]
+        self._names |= dict.fromkeys(request.names)
         topics = [
             SimpleNamespace(error=OK, name=name, topic_id=bytes(16), partitions=partitions)
-            for name in request.names
+            for name in (self._names if request.ids else request.names)
         ]
         brokers = [MetadataBroker(node, "127.0.0.1", node) for node in (1, 2, 3)]
         return SimpleNamespace(
@@ -91,7 +117,9 @@ class Nodes:
             brokers=brokers,
             topics=topics,
             cursor=b"",
-            failure_timeout_ms=self.failure_timeout_ms,
+            cluster_id="c",
+            silent_nodes=list(self.silent) if self.holds_watches else None,
+            same_leaders=self.holds_watches and request.watch_epoch == self.epoch,
         )
 
     async def _open(self, _: str, address: Address) -> _Connection:
@@ -113,12 +141,7 @@ class _Connection:
         self.failure: Error | None = None
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
         self.on_end: Callable[[], None] = lambda: None
-        self.last_id = self.silent_ticks = 0
-        self.heard = True
-
-    @property
-    def idle(self) -> bool:
-        return not self._answers and not self.listeners
+        self.last_id = self.reads = 0
 
     def ask(
         self, request: object, *_: object, on_done: Callable[[], None] | None = None
@@ -130,7 +153,16 @@ class _Connection:
         answer.add_done_callback(self._answers.pop)
         if on_done:
             answer.add_done_callback(lambda _: on_done())
-        nodes.log.append(Sent(nodes.ms, node, request))
+        by_id = isinstance(request, MetadataRequest) and request.selection == TopicSelection.IDS
+        (nodes.watch_log if by_id else nodes.log).append(Sent(nodes.ms, node, request))
+        if nodes.holds_watches and getattr(request, "watch_epoch", 0) >= nodes.epoch:
+            nodes.hold(lambda: self._serve(request, answer))
+        else:
+            self._serve(request, answer)
+        return answer
+
+    def _serve(self, request: object, answer: asyncio.Future[object]) -> None:
+        nodes, node, loop = self._nodes, self.hello.node_id, asyncio.get_running_loop()
         response = self.failure or nodes.handlers[type(request)](node, request)
 
         def respond() -> None:
@@ -144,10 +176,9 @@ class _Connection:
                 answer.set_result(response)
 
         loop.call_later(nodes.delays.get(type(request), 0.001) + nodes.lags.get(node, 0), respond)
-        return answer
 
     def _hear(self) -> None:
-        self.silent_ticks, self.heard = 0, True
+        self.reads += 1
 
     def flush(self) -> None:
         pass

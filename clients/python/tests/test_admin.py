@@ -32,7 +32,7 @@ def test_a_call_goes_to_the_node_that_is_not_shutting_down(
 ) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         done = SimpleNamespace(partitions=[], topics=[], brokers=[], cursor=b"")
-        done.metadata_epoch = done.failure_timeout_ms = 0
+        done.metadata_epoch, done.cluster_id = 0, "c"
         nodes.handlers[PingRequest] = lambda *_: done
         # The client tries the nodes in no particular order, so the third that it asks is running.
         nodes.handlers[kind] = lambda *_: done if len(nodes.sent(kind)) == 3 else STOPPING

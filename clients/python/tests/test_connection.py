@@ -7,6 +7,7 @@ import pytest
 
 import pulsemq
 from pulsemq._connection import Connection, _frame
+from pulsemq._protocol.metadata import MetadataRequest, MetadataResponse, TopicSelection
 from pulsemq._protocol.ping import PingRequest, PingResponse
 from pulsemq.testing import Broker
 
@@ -34,6 +35,20 @@ async def test_on_done_runs_at_once_after_a_response_and_later_after_a_failure()
     assert on_done.call_count == 1
     await asyncio.sleep(0)
     assert on_done.call_count == 4
+
+
+async def test_a_watch_does_not_delay_a_request_that_needs_the_whole_window() -> None:
+    connection, transport = Connection("broker", 60, 60), Mock(is_closing=lambda: False)
+    connection.connection_made(transport)  # before HELLO, every request needs the whole window
+    watch = MetadataRequest(TopicSelection.IDS, [], [], b"", 0, watch_epoch=1)
+    connection.ask(watch, MetadataResponse)
+    for _ in range(2):
+        connection.ask(PingRequest(0), PingResponse)
+    assert transport.write.call_count == 2
+    connection.data_received(bytes(_frame(1, MetadataResponse(1, "c", [], [], b""))))
+    assert transport.write.call_count == 2
+    connection.data_received(bytes(_frame(2, PingResponse(0))))
+    assert transport.write.call_count == 3
 
 
 @pytest.mark.parametrize(("version", "accepted"), [("0.8.1", False), ("0.9.0", True)])

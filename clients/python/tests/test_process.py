@@ -137,7 +137,7 @@ def test_the_end_of_the_event_loop_flushes_at_any_stage_of_a_send(turns: int) ->
     async def test(client: pulsemq.Client, _: Nodes) -> None:
         producer = client.producer()
         deliveries.extend([await producer.submit("t", "v", partition=n) for n in range(8)])
-        client._cluster.suspect("t")
+        client._cluster.topics["t"].fresh_until = 0
         for _turn in range(turns):
             await asyncio.sleep(0)
 

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import os
-import random
 from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from datetime import datetime
@@ -31,7 +30,6 @@ from pulsemq._protocol.metadata import (
     MetadataTopic,
     TopicSelection,
 )
-from pulsemq._silence import Silence
 from pulsemq._tasks import Closing, shared
 from pulsemq._unreported import Unreported
 from pulsemq._wire import Message
@@ -74,9 +72,9 @@ class Topic:
 
     def __init__(self, found: MetadataTopic, fresh_until: float) -> None:
         self.id, self.fresh_until = bytes(found.topic_id), fresh_until
-        self.failing = False  # a leader of it has failed since
         self.leaders = [partition.leader for partition in found.partitions]
         self.epochs = [partition.leader_epoch for partition in found.partitions]
+        self.replicated = any(len(partition.replicas) > 1 for partition in found.partitions)
         self.places = [Place(found.name, self.id, n) for n in range(len(self.leaders))]
         # By partition, the event that is set when it next gets a new leader.
         self.moves: defaultdict[int, asyncio.Event] = defaultdict(asyncio.Event)
@@ -102,7 +100,10 @@ class Cluster:
         self._seeds, self.settings = seeds, settings
         self.dialer = Dialer(settings, self._refresh_topics_led_by)
         self.brokers: dict[int, Address] = {}
-        self.silence = Silence()
+        self.has_several_brokers = asyncio.Event()
+        self.read_at = 0  # the lowest metadata epoch at which the cached topics were read
+        self.watched: dict[int, int] = {}  # by node, the epoch that a working watch has reported
+        self._id = ""
         self._lookups: dict[str, asyncio.Task[Topic]] = {}
         self._next_refresh: dict[int, float] = {}  # by lost node, the earliest time
         self._process, self._loop = os.getpid(), asyncio.get_running_loop()
@@ -140,10 +141,10 @@ class Cluster:
             )
 
     async def any(self, role: Role = "produce", other_than: Collection[int] = ()) -> Connection:
-        """Give a connection to the broker that answers first."""
+        """Return a connection, preferably to the watched broker that has the newest metadata."""
         self.check()
-        if usable := self._usable(role, other_than):
-            return usable[0]
+        if usable := [c for c in self.dialer.connections(role) if c.hello.node_id not in other_than]:
+            return max(usable, key=lambda live: self.watched.get(live.hello.node_id, 0))
         failures = []
         addresses = {address for node, address in self.brokers.items() if node not in other_than}
         if not other_than:
@@ -157,12 +158,6 @@ class Cluster:
         if failure := next(filter(is_token_failure, failures), None):
             raise failure
         raise Unreachable("no broker could be reached: " + "; ".join(sorted(map(str, failures))))
-
-    def _usable(self, role: Role, other_than: Collection[int] = ()) -> list[Connection]:
-        """Return the open connections. Those to silent brokers count only if there is no other."""
-        every = self.dialer.connections()
-        others = [c for c in self.dialer.connections(role) if c.hello.node_id not in other_than]
-        return [c for c in others if not self.silence.is_silent(c.hello.node_id, every)] or others
 
     async def node(self, role: Role, node: int) -> Connection:
         self.check()
@@ -192,16 +187,8 @@ class Cluster:
             self.dialer.reject(role, address, live, reason)
         raise Unreachable(reason)
 
-    async def metadata(self, request: MetadataRequest, doubtful: bool = False) -> MetadataResponse:
-        """Ask a broker for metadata. Set doubtful if the last response may have been stale."""
-        live = await self.any()
-        if doubtful or any(n in self.topics and self.topics[n].failing for n in request.names):
-            # A broker that is cut off from the others would name a deposed leader for ever. So all
-            # are connected to in the background, and one of those that have answered is drawn.
-            for address in self.brokers.values():
-                shared(self.dialer.connect("produce", address))
-            live = random.choice(self._usable("produce") or [live])
-        ask = partial(self.ask_metadata, request)
+    async def metadata(self, request: MetadataRequest) -> MetadataResponse:
+        live, ask = await self.any(), partial(self.ask_metadata, request)
         try:
             return await self.ask_running_node(ask, live)
         except Disconnected:
@@ -229,27 +216,27 @@ class Cluster:
                 except Unreachable:
                     raise e from None
 
-    async def ask_metadata(self, request: MetadataRequest, live: Connection) -> MetadataResponse:
-        answer = await live.ask(request, MetadataResponse)
+    async def ask_metadata(
+        self, request: MetadataRequest, live: Connection, wait: float = 0
+    ) -> MetadataResponse:
+        answer = await live.ask(request, MetadataResponse, wait)
         self.limits = live.hello.limits
         self.brokers.update({b.node_id: (b.host, b.port) for b in answer.brokers})
-        self.silence.learn(answer.failure_timeout_ms if len(self.brokers) > 1 else 0)
+        if len(self.brokers) > 1:
+            self.has_several_brokers.set()
+        if answer.cluster_id != self._id:
+            self._id, self.read_at = answer.cluster_id, 0
         return answer
-
-    def suspect(self, name: str) -> None:
-        """Mark a topic's metadata as stale because one of its leaders has failed."""
-        if topic := self.topics.get(name):
-            topic.fresh_until, topic.failing = 0, True
 
     async def all_topics(self, *, complete: bool = False) -> list[MetadataTopic]:
         return (await self.list_topics(complete=complete)).topics
 
-    async def list_topics(self, doubtful: bool = False, *, complete: bool) -> TopicList:
+    async def list_topics(self, *, complete: bool) -> TopicList:
         """List all topics. A complete list needs a controller."""
         pages: list[MetadataResponse] = []
         request = MetadataRequest(TopicSelection.ALL, [], [], b"", 0, complete=complete)
         while not pages or request.cursor:
-            pages.append(await self.metadata(request, doubtful))
+            pages.append(await self.metadata(request))
             request.cursor = pages[-1].cursor
         epoch = min(page.metadata_epoch for page in pages)
         return TopicList(epoch, [topic for page in pages for topic in page.topics])
@@ -274,9 +261,10 @@ class Cluster:
         if answer.topics[0].error.code:
             self.topics.pop(name, None)
             raise Refused(answer.topics[0].error)
-        return self.store(answer.topics[0])
+        return self.store(answer.topics[0], answer.metadata_epoch)
 
-    def store(self, found: MetadataTopic) -> Topic:
+    def store(self, found: MetadataTopic, metadata_epoch: int) -> Topic:
+        self.read_at = min(self.read_at, metadata_epoch)
         old, now = self.topics.get(found.name), monotonic()
         new = self.topics[found.name] = Topic(found, now + self.settings.metadata_age)
         if old and old.id == new.id:
@@ -286,16 +274,10 @@ class Cluster:
                     if now < old.keep_newer_until:
                         new.leaders[n], new.epochs[n] = old.leaders[n], old.epochs[n]
                 elif new.leaders[n] and (new.epochs[n] > old.epochs[n] or not old.leaders[n]):
-                    self._leader_moved(new, n, old.leaders[n])
+                    self._leader_moved(new, n)
         return new
 
-    def led_by(self, node: int) -> list[str]:
-        """Return the known topics of which a broker leads a partition."""
-        return [name for name, topic in self.topics.items() if node in topic.leaders]
-
-    def _leader_moved(self, topic: Topic, number: int, previous: int) -> None:
-        if previous != topic.leaders[number]:
-            self.silence.demote(previous)
+    def _leader_moved(self, topic: Topic, number: int) -> None:
         topic.keep_newer_until = monotonic() + _METADATA_LAG_MAX
         if address := self.brokers.get(topic.leaders[number]):
             self.dialer.end_backoff(address)
@@ -310,7 +292,7 @@ class Cluster:
         if self.dialer.closed or len(self.brokers) < 2 or now < self._next_refresh.get(node, 0):
             return
         self._next_refresh[node] = now + _LOST_NODE_REFRESH
-        for name in self.led_by(node):
+        for name in [name for name, topic in self.topics.items() if node in topic.leaders]:
             shared(self._refresh_elsewhere(name, node))
 
     async def _refresh_elsewhere(self, name: str, node: int) -> None:
@@ -318,7 +300,7 @@ class Cluster:
         request = MetadataRequest(TopicSelection.NAMES, [name], [], b"", 0)
         answer = await self.ask_metadata(request, await self.any(other_than=[node]))
         if not answer.topics[0].error.code:
-            self.store(answer.topics[0])
+            self.store(answer.topics[0], answer.metadata_epoch)
 
     @contextlib.asynccontextmanager
     async def leader(self, role: Role, place: Place) -> AsyncIterator[Connection]:
@@ -361,12 +343,10 @@ class Cluster:
             return await self.node(role, node)
         connecting, moved = shared(self.node(role, node)), shared(topic.moves[place.number].wait())
         timer = self._loop.call_later(_SLOW_CONNECT, self._refresh, place.topic)
-        overdue = self._loop.call_later(self.silence.timeout, self.silence.suspect, node)
         try:
             await asyncio.wait((connecting, moved), return_when=asyncio.FIRST_COMPLETED)
         finally:
             timer.cancel()
-            overdue.cancel()
             moved.cancel()
         if not connecting.done():
             raise Refused.of(Code.NOT_LEADER, "the partition's leader has changed")
@@ -396,29 +376,26 @@ class Cluster:
             return
         n = place.number
         if not e.retriable or topic.id != place.topic_id or n >= len(topic.leaders):
-            topic.fresh_until, topic.failing = 0, e.retriable
+            topic.fresh_until = 0
             return
         hint = e.details.leader if isinstance(e, Refused) else None
         if hint and hint.node_id and hint.leader_epoch > topic.epochs[n]:
             with contextlib.suppress(ValueError):  # without an address that of METADATA holds
                 self.brokers[hint.node_id] = _address.parse(hint.address)[0]
-            previous = topic.leaders[n]
             topic.leaders[n], topic.epochs[n] = hint.node_id, hint.leader_epoch
-            self._leader_moved(topic, n, previous)
+            self._leader_moved(topic, n)
         # Another request may have brought the same hint first.
         e.redirected = topic.leaders[n] != 0 and topic.epochs[n] > epoch
         if not e.redirected:
-            topic.fresh_until, topic.failing = 0, True
+            topic.fresh_until = 0
             wakeups[e] = topic.moves[n]
-            if e.code == Code.NOT_LEADER or isinstance(e, Disconnected | Unreachable):
-                self.silence.suspect(topic.leaders[n])
             if len(self.brokers) > 1:
                 shared(self._look_for_new_leader(place.topic, topic.moves[n]))
 
     async def _look_for_new_leader(self, name: str, moved: asyncio.Event) -> None:
         topic = await self.topic(name)
         if not moved.is_set():  # the next attempt has to look again
-            topic.fresh_until, topic.failing = 0, True
+            topic.fresh_until = 0
 
     async def ask_partition[M: Message](
         self, topic: str, number: int, request: Callable[[bytes], Message], kind: type[M]

@@ -10,6 +10,7 @@ from typing import Any, cast
 from pulsemq._protocol.credit import CreditPush
 from pulsemq._protocol.fetch import FetchResponse
 from pulsemq._protocol.hello import CommandRange, HelloRequest, HelloResponse
+from pulsemq._protocol.metadata import MetadataRequest
 from pulsemq._protocol.ping import PingRequest, PingResponse
 from pulsemq._protocol.shared import Failure
 from pulsemq._protocol.tables import SERVED, Code, Command
@@ -48,6 +49,7 @@ class _Call:
     size: int  # of the payload
     timeout: float
     on_done: Callable[[], None] | None = None
+    is_watch: bool = False  # it leaves the window as soon as it is written
     waited: float = 0  # seconds since it was sent, or since a transfer last made progress
     traffic_start: int = 0  # the connection's traffic when it was sent
     chunks: list[Data] = field(default_factory=list)  # of an answer in several frames
@@ -65,6 +67,7 @@ class Connection(asyncio.BufferedProtocol):
         self._calls: dict[int, _Call] = {}
         self._backlog: deque[tuple[int, bytearray, _Call]] = deque()  # waits for the window
         self._window_bytes, self._window_requests, self._unanswered_bytes = 0, 1, 0
+        self._unanswered = 0  # the calls that are in the window
         self._request_bytes_max = _FRAME_BYTES_MAX
         self._read_buffer = memoryview(bytearray(_READ_BYTES))
         self._input: list[bytes] = []  # the pieces of an incomplete frame
@@ -72,8 +75,7 @@ class Connection(asyncio.BufferedProtocol):
         self._silence = 0.0
         self._uploading = False  # a CREDIT has arrived: that is how a broker reports a slow upload
         self._traffic = 0  # payload bytes of all received frames and completed requests
-        self.silent_ticks = 0  # counted by _failover
-        self.heard = True  # data has arrived since the last tick of _silence
+        self.reads = 0  # how often data has arrived
         self.last_id = 0
         self.failure: Error | None = None
         self.renewal: asyncio.Task[None] | None = None  # renews the token
@@ -81,11 +83,6 @@ class Connection(asyncio.BufferedProtocol):
         self.on_end: Callable[[], None] = lambda: None
         # Who takes the pushes of a subscription, and at last why the connection has ended.
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
-
-    @property
-    def idle(self) -> bool:
-        """Whether no request or subscription is waiting for the broker."""
-        return not self._calls and not self.listeners
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
@@ -117,6 +114,7 @@ class Connection(asyncio.BufferedProtocol):
         self.last_id += 1
         frame, most = _frame(self.last_id, request), self._request_bytes_max
         call = _Call(answer, kind, len(frame) - _HEADER.size, self._request_timeout + wait, on_done)
+        call.is_watch = type(request) is MetadataRequest and bool(request.watch_epoch)
         if self.failure:
             self._fail(call, self.failure)
         elif len(frame) - 4 > most:
@@ -141,12 +139,14 @@ class Connection(asyncio.BufferedProtocol):
         while self._backlog and not self._transport.is_closing():
             request_id, frame, call = self._backlog[0]
             full = self._unanswered_bytes + call.size > self._window_bytes
-            if self._calls and (full or len(self._calls) >= self._window_requests):
+            if self._unanswered and (full or self._unanswered >= self._window_requests):
                 break  # a request alone may be larger than the window
             self._backlog.popleft()
             self._calls[request_id] = call
             call.traffic_start = self._traffic
-            self._unanswered_bytes += call.size
+            if not call.is_watch:
+                self._unanswered += 1
+                self._unanswered_bytes += call.size
             if len(pending) >= _WRITE_BYTES:
                 self._transport.write(pending)
                 pending = frame
@@ -165,8 +165,8 @@ class Connection(asyncio.BufferedProtocol):
         self.data_received(bytes(self._read_buffer[:nbytes]))
 
     def data_received(self, data: bytes) -> None:
-        self._silence = self.silent_ticks = 0
-        self.heard = True
+        self._silence = 0
+        self.reads += 1
         if self._input:
             self._input.append(data)
             self._missing -= len(data)
@@ -238,7 +238,9 @@ class Connection(asyncio.BufferedProtocol):
 
     def _finish(self, request_id: int) -> _Call:
         call = self._calls.pop(request_id)
-        self._unanswered_bytes -= call.size
+        if not call.is_watch:
+            self._unanswered -= 1
+            self._unanswered_bytes -= call.size
         self._traffic += call.size
         return call
 

@@ -8,6 +8,8 @@ import re
 import secrets
 from asyncio import CancelledError
 from base64 import b64decode, b64encode
+from collections.abc import Iterator
+from contextlib import contextmanager
 from time import monotonic
 
 from pulsemq._connection import Connection
@@ -24,6 +26,7 @@ _WRONG_PASSWORD = "wrong user name or password"
 _WRONG_TOKEN = "the broker rejected the token; its audit log has the reason"
 _DISABLED = "the user is disabled"
 _REJECTION_GRACE = 30.0  # seconds in which an operator can undo a mistake
+_BACKGROUND_PAUSE = 60.0  # seconds after a rejection in which only the application logs in
 _RENEWAL_INTERVAL_MIN = 1.0  # a callback may return a cached token that is about to expire
 _ITERATIONS = range(4096, 65536 + 1)
 _CHALLENGE = re.compile(rb"r=([^,]+),s=([A-Za-z0-9+/]+=*),i=(\d{1,9})(?:,.*)?")
@@ -58,12 +61,26 @@ class Rejections:
     def __init__(self, *, fixed: bool) -> None:
         self.fixed = fixed  # the next attempt presents the same credentials
         self._since: float | None = None
+        self._paused_until = 0.0
 
     def reset(self) -> None:
-        self._since = None
+        self._since, self._paused_until = None, 0.0
+
+    @contextmanager
+    def in_background(self) -> Iterator[None]:
+        """Allow a login that the application has not asked for. Its rejection doesn't count."""
+        if monotonic() < self._paused_until:
+            raise Unreachable("the broker has recently rejected the credentials")
+        since = self._since
+        try:
+            yield
+        except Refused:
+            self._since = since
+            raise
 
     def note(self, error: Refused) -> Refused:
         """Note that AUTH got UNAUTHENTICATED, and return the error to report."""
+        self._paused_until = monotonic() + _BACKGROUND_PAUSE
         if not (self.fixed and error.details.credentials_invalid):
             self._since = None
         elif self._since is None:

@@ -270,18 +270,11 @@ class Admin:
     async def groups(self) -> list[ListedGroup]:
         """Return all groups, sorted by name."""
         try:
-            return sorted(await self._retry(self._groups), key=lambda found: found.group)
+            return sorted(await self._retry(self._list_groups), key=lambda found: found.group)
         except Refused as e:
             if e.code != Code.UNKNOWN_TOPIC:
                 raise
             return []  # there has never been one
-
-    async def _groups(self) -> list[ListedGroup]:
-        try:
-            return await self._list_groups()
-        except Error:
-            self._cluster.suspect(GROUPS)
-            raise
 
     async def _list_groups(self) -> list[ListedGroup]:
         groups, topic = [], await self._cluster.topic(GROUPS, refresh=True)
@@ -312,7 +305,7 @@ class Admin:
 
         async def attempt() -> tuple[dict[bytes, str], list[Covering]]:
             nonlocal newest
-            listed = await self._cluster.list_topics(doubtful=newest is not None, complete=complete)
+            listed = await self._cluster.list_topics(complete=complete)
             if newest is None or listed.epoch >= newest.epoch:
                 newest = listed
             topics, responses = [Topic(topic, 0) for topic in newest.topics], []

@@ -5,15 +5,16 @@ import ssl
 import sys
 from typing import Any, Unpack, overload
 
-from pulsemq import _address, _failover
+from pulsemq import _address
 from pulsemq._arguments import require_producer_topic
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
 from pulsemq._dialer import Settings, is_token_failure, require_safe_for_token
 from pulsemq._exit_flush import ExitFlush
+from pulsemq._leader_watch import LeaderWatch
 from pulsemq._login import TOKEN_TIMEOUT
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
-from pulsemq._tasks import Closing, spawn
+from pulsemq._tasks import Closing
 from pulsemq._transaction_names import Names
 from pulsemq.admin import Admin
 from pulsemq.consumer import Consumer
@@ -45,7 +46,7 @@ class Client(Closing):
         self._cluster = cluster
         self._names = Names(cluster)
         self.admin = Admin(cluster, self._names)
-        self._failover = spawn(_failover.watch(cluster))
+        self._leader_watch = LeaderWatch(cluster)
         self._exit_flush = ExitFlush(cluster, self._producers)
 
     def _producers(self) -> list[Producer]:
@@ -129,7 +130,7 @@ class Client(Closing):
                 if isinstance(error, BaseException):
                     raise error
         finally:
-            self._failover.cancel()
+            self._leader_watch.cancel()
             self._exit_flush.cancel()
             self._cluster.dialer.close()
 
