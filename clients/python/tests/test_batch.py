@@ -173,3 +173,13 @@ def test_reading_by_column_matches_reading_by_record(
                 expected = read()
             assert read() == expected
             area[at] ^= bit
+
+
+@pytest.mark.parametrize("codec", ["none", "gzip", "zstd"])
+def test_records_share_only_immutable_headers(codec: str) -> None:
+    headers = [(("a", value),) for value in (b"1", b"1", b"2", None, b"2")]
+    encoded = build([(0, b"k", b"v" * 500, each) for each in headers], codec)
+    (batch,) = _batch.split(bytearray(encoded))
+    records = batch.records("t", 0)
+    assert [record.headers for record in records] == headers
+    assert {type(record.headers[0][1]) for record in records} == {bytes, type(None)}

@@ -16,6 +16,7 @@ from waiting import WAIT, wait_for_commit
 import pulsemq.sync
 from pulsemq import Client, Code, Error, Producer, Refused, SendsFailed
 from pulsemq._handler_call import HandlerCall
+from pulsemq._protocol.metadata import MetadataRequest
 from pulsemq._protocol.produce import ProduceRequest
 from pulsemq._protocol.settle import Settlement, SettleRequest
 from pulsemq._tasks import spawn, within
@@ -95,6 +96,27 @@ async def after_a_timeout(producer: Producer) -> None:
     await within(0, await producer.submit("t", "v"))
 
 
+async def one_of_a_batch_awaited_in_a_task(producer: Producer) -> None:
+    tasks = [spawn(producer.send("t", "v", partition=0)) for _ in range(2)]
+    await asyncio.sleep(0.2)
+    with suppress(Error):
+        await tasks[0]
+
+
+async def one_of_a_batch_awaited_directly(producer: Producer) -> None:
+    deliveries = [await producer.submit("t", "v", partition=0) for _ in range(2)]
+    asyncio.gather(deliveries[1], return_exceptions=True)
+    await asyncio.sleep(0.2)
+    with suppress(Error):
+        await deliveries[0]
+
+
+async def whole_batch_awaited(producer: Producer) -> None:
+    for task in [spawn(producer.send("t", "v", partition=0)) for _ in range(2)]:
+        with suppress(Error):
+            await task
+
+
 async def tasks_awaited_in_turn(producer: Producer) -> None:
     for task in [spawn(producer.send(topic, "v")) for topic in "tu"]:
         await asyncio.sleep(0.2)
@@ -129,12 +151,15 @@ UNOBSERVED = [
     caught_after_the_return,
     in_a_lost_race,
     after_a_timeout,
+    one_of_a_batch_awaited_in_a_task,
+    one_of_a_batch_awaited_directly,
 ]
 OBSERVED = [
     awaited,
     gathered,
     with_a_callback,
     tasks_awaited_in_turn,
+    whole_batch_awaited,
     gather_caught,
     caught_in_a_task,
     batch_awaited,
@@ -174,6 +199,27 @@ def test_an_unobserved_failure_nacks_the_job_and_is_reported_once(send: Send) ->
             await run_one_job(client, nodes, lambda _: send(producer))
         assert outcomes(nodes) == [Settlement.ACK if send in OBSERVED else Settlement.NACK]
         await producer.flush()
+
+    simulate(test)
+
+
+def test_a_task_gets_the_whole_error_of_a_failed_lookup() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        async def handler(_: object) -> None:
+            tasks = [spawn(producer.send("other", "v")) for _ in range(2)]
+            await asyncio.sleep(0.2)
+            with pytest.raises(Refused, match="NOT_ALLOWED: no") as raised:
+                await tasks[0]
+            codes.append(raised.value.details.code)
+
+        def metadata(node: int, request: MetadataRequest) -> object:
+            if request.names == ["other"]:
+                return Refused.of(Code.NOT_ALLOWED, "no")
+            return nodes._metadata(node, request)
+
+        producer, codes, nodes.handlers[MetadataRequest] = client.producer(), list[int](), metadata
+        await run_one_job(client, nodes, handler)
+        assert (codes, outcomes(nodes)) == ([Code.NOT_ALLOWED], [Settlement.NACK])
 
     simulate(test)
 
@@ -250,9 +296,12 @@ def test_a_failed_send_ends_a_groups_loop_and_is_redelivered() -> None:
     simulate(test)
 
 
+@pytest.mark.parametrize("seeks", [[3], [0, 3], [3, 0, 3]])
 @pytest.mark.parametrize("fails", [False, True])
 @pytest.mark.parametrize("interval", [1, None])
-def test_a_seek_does_not_release_a_call_that_waits(fails: bool, interval: float | None) -> None:
+def test_a_seek_does_not_release_a_call_that_waits(
+    seeks: list[int], fails: bool, interval: float | None
+) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         group, producer = Group(nodes), client.producer()
         nodes.delays[ProduceRequest] = 5
@@ -261,7 +310,8 @@ def test_a_seek_does_not_release_a_call_that_waits(fails: bool, interval: float 
         consumer = await group.join(client, 3, commit_interval=interval)
         handling = spawn(consumer.handle(lambda r: submit(producer) if r.offset == 1 else None))
         await asyncio.sleep(1)
-        await consumer.seek("t", 0, 3)
+        for offset in seeks:
+            await consumer.seek("t", 0, offset)
         committing = spawn(consumer.commit())
         await asyncio.sleep(3)
         assert group.offsets.get(0, 0) <= 1

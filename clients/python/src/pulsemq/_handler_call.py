@@ -1,6 +1,7 @@
 """The sends of a handler's call, which must be stored before its message is acked."""
 
 import asyncio
+import copy
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -68,16 +69,18 @@ class HandlerCall:
         if self._task_errors:
             self._failure = first_unhandled(self._task_errors)
 
-    def handled(self, runs: Iterable[tuple[Outcome, range]], raised: Exception | None) -> None:
+    def handled(self, runs: Iterable[tuple[Outcome, range]]) -> None:
         """Record that the running handler gets the errors of these messages."""
         handled = self._handled = self._handled or {}
         for outcome, indexes in runs:
             handled.setdefault(outcome, set()).update(indexes)
-        if raised is not None:
-            self._raising(raised)
 
-    def _raising(self, error: Exception) -> None:
-        """Record that a send raises an error in the current task."""
+    def raising(self, error: Exception) -> Exception:
+        """Record that a send fails in the current task, and return the error to raise.
+
+        The sends of a batch or a lookup share one error. Each task other than the handler's gets a
+        copy, because the call recognizes a handled error by its identity.
+        """
         if self.returned:
             self._failure = self._failure or error
         elif self._task:
@@ -85,7 +88,8 @@ class HandlerCall:
             if task and task is not self._task and task.get_loop() is self._task.get_loop():
                 if self._task_errors is None:
                     self._task_errors = {}
-                self._task_errors[task] = error
+                self._task_errors[task] = error = _copy(error)
+        return error
 
     def _unhandled(self, outcome: Outcome, indexes: range) -> Exception | None:
         if not outcome.has_errors:
@@ -118,8 +122,7 @@ class HandlerCall:
         try:
             yield
         except Exception as e:
-            self._raising(e)
-            raise
+            raise self.raising(e) from e.__cause__
         finally:
             for outcome, indexes in runs:
                 self.add(outcome, indexes)
@@ -134,11 +137,10 @@ class HandlerCall:
             try:
                 return await send()
             except Exception as e:
-                self._raising(e)
-                raise
+                raise self.raising(e) from e.__cause__
             except asyncio.CancelledError:
                 if self.returned:
-                    self._raising(Error("a send that the handler had started was canceled"))
+                    self.raising(Error("a send that the handler had started was canceled"))
                 raise
             finally:
                 placeholder.set(_ONE, _ENDED)
@@ -177,6 +179,14 @@ class HandlerCall:
             elif outcome.loop:
                 with suppress(RuntimeError):  # that client has ended
                     outcome.loop.call_soon_threadsafe(_forget, outcome, indexes)
+
+
+def _copy(error: Exception) -> Exception:
+    if not isinstance(error, Error):  # such as a serializer's, which belongs to one send
+        return error
+    own = copy.copy(error)
+    own.__cause__ = error.__cause__
+    return own
 
 
 async def _awaiting(result: Awaitable[object]) -> object:

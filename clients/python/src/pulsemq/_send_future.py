@@ -42,7 +42,7 @@ class SendFuture[T](Future[T]):
             raise
         if error is not None:
             self._loop.post(self.delivery._received)
-            self.delivery._handled(None)
+            self.delivery._handled()
         return error
 
     def result(self, timeout: float | None = None) -> T:

@@ -29,8 +29,7 @@ class Delivery:
             yield from self._outcome.changed.wait().__await__()
         if isinstance(result, Exception):
             self._received()
-            self._handled(result)
-            raise result.with_traceback(None)
+            raise _raising(self, result).with_traceback(None)
         return result
 
     def when_done(self, callback: Callable[[Result | Exception], None]) -> None:
@@ -39,7 +38,7 @@ class Delivery:
         If a handler registers it, a failure of this send doesn't fail the handler's call.
         """
         if not isinstance(callback, Observer):
-            self._handled(None)
+            self._handled()
         if result := self._outcome.get(self._index):
             if isinstance(result, Exception) and not isinstance(callback, Observer):
                 self._received()
@@ -50,9 +49,9 @@ class Delivery:
     def _received(self) -> None:
         self._outcome.received(range(self._index, self._index + 1))
 
-    def _handled(self, raised: Exception | None) -> None:
+    def _handled(self) -> None:
         if call := running_call():
-            call.handled([(self._outcome, range(self._index, self._index + 1))], raised)
+            call.handled([(self._outcome, range(self._index, self._index + 1))])
 
 
 class BatchDelivery:
@@ -75,17 +74,16 @@ class BatchDelivery:
     def __await__(self) -> Generator[Any, None, list[Result]]:
         if failure := (yield from self._wait().__await__()):
             self._received()
-            self._handled(failure)
-            raise failure
+            raise _raising(self, failure)
         return self._results()
 
     def _received(self) -> None:
         for outcome, indexes in self._runs:
             outcome.received(indexes)
 
-    def _handled(self, raised: Exception | None) -> None:
+    def _handled(self) -> None:
         if call := running_call():
-            call.handled(self._runs, raised)
+            call.handled(self._runs)
 
     async def _wait(self) -> BatchFailed | None:
         failed = False
@@ -100,3 +98,10 @@ class BatchDelivery:
 
     def _results(self) -> list[Any]:
         return list(chain.from_iterable(starmap(Outcome.get_all, self._runs)))
+
+
+def _raising(delivery: Delivery | BatchDelivery, error: Exception) -> Exception:
+    """Return the error to raise in the task that has awaited a delivery."""
+    delivery._handled()
+    call = running_call()
+    return call.raising(error) if call else error

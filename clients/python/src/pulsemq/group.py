@@ -117,6 +117,7 @@ class GroupConsumer(HandingOver):
 
         To handle a failed send, await it and catch its error before the handler returns. If another
         task awaits the send, that task must catch the error and end, or the handler must await it.
+        An error that reaches the handler through a TaskGroup still fails the call.
 
         Temporary errors, gaps and deleted topics are only logged. Canceling this call waits for the
         running handlers, and canceling it again cancels them. A handler that is not async runs on
