@@ -143,7 +143,9 @@ class Cluster:
     async def any(self, role: Role = "produce", other_than: Collection[int] = ()) -> Connection:
         """Return a connection, preferably to the watched broker that has the newest metadata."""
         self.check()
-        if usable := [c for c in self.dialer.connections(role) if c.hello.node_id not in other_than]:
+        if usable := [
+            c for c in self.dialer.connections(role) if c.hello.node_id not in other_than
+        ]:
             return max(usable, key=lambda live: self.watched.get(live.hello.node_id, 0))
         failures = []
         addresses = {address for node, address in self.brokers.items() if node not in other_than}

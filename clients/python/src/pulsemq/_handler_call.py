@@ -122,7 +122,7 @@ class HandlerCall:
         try:
             yield
         except Exception as e:
-            raise self.raising(e) from e.__cause__
+            raise self.raising(e)  # noqa: B904 (it is e or a copy)
         finally:
             for outcome, indexes in runs:
                 self.add(outcome, indexes)
@@ -137,7 +137,7 @@ class HandlerCall:
             try:
                 return await send()
             except Exception as e:
-                raise self.raising(e) from e.__cause__
+                raise self.raising(e)  # noqa: B904 (it is e or a copy)
             except asyncio.CancelledError:
                 if self.returned:
                     self.raising(Error("a send that the handler had started was canceled"))

@@ -48,7 +48,7 @@ class LeaderWatch:
             pause = 0 if news else next_round - monotonic()
 
     def _move(self, index: int) -> None:
-        """Choose a broker that no watch has, if there is one. A new watch prefers a connected one."""
+        """Move to a broker that no watch has, if any. A new watch prefers a connected one."""
         free = self._cluster.brokers.keys() - self._nodes
         if not self._nodes[index]:
             connected = self._cluster.dialer.connections("produce")
