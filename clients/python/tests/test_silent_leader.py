@@ -128,6 +128,16 @@ def test_an_idle_client_sends_two_requests_a_second(caplog: pytest.LogCaptureFix
     assert not caplog.text
 
 
+def test_an_abandoned_connection_attempt_is_not_logged(caplog: pytest.LogCaptureFixture) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        nodes.gone = {2, 3}
+        await asyncio.sleep(20)
+        assert len(client._cluster.dialer.connections()) == 1
+
+    simulate(test)
+    assert not caplog.text
+
+
 def test_a_forked_child_does_not_watch() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         await start(client, nodes)

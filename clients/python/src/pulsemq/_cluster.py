@@ -30,7 +30,7 @@ from pulsemq._protocol.metadata import (
     MetadataTopic,
     TopicSelection,
 )
-from pulsemq._tasks import Closing, shared
+from pulsemq._tasks import Closing, result_of, shared
 from pulsemq._unreported import Unreported
 from pulsemq._wire import Message
 from pulsemq.errors import Closed, Code, Disconnected, Error, Refused, Unreachable
@@ -248,7 +248,7 @@ class Cluster:
         known = self.topics.get(name)
         if known and not refresh and monotonic() < known.fresh_until:
             return known
-        return await asyncio.shield(self._refresh(name))
+        return await result_of(self._refresh(name))
 
     def _refresh(self, name: str) -> asyncio.Task[Topic]:
         if name not in self._lookups or self._lookups[name].cancelled():

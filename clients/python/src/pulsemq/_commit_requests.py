@@ -9,7 +9,7 @@ from pulsemq._protocol.commit_offset import (
     CommitOffsetResponse,
 )
 from pulsemq._protocol.shared import Failure
-from pulsemq._tasks import shared
+from pulsemq._tasks import result_of, shared
 from pulsemq._wire import ITEMS_MAX
 
 _Items = dict[tuple[bytes, int], CommitOffsetItem]
@@ -32,7 +32,7 @@ class CommitRequests:
             response = shared(self._send(live, items, deferrable))
             self._unsent[live, deferrable] = items, response
         index, items[key] = len(items), item
-        return (await asyncio.shield(response)).items[index].error
+        return (await result_of(response)).items[index].error
 
     async def _send(
         self, live: Connection, items: _Items, deferrable: bool

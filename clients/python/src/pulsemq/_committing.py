@@ -18,7 +18,7 @@ from pulsemq._protocol.fetch_offsets import (
     FetchOffsetsResponse,
 )
 from pulsemq._recovery import Recovery
-from pulsemq._tasks import shared, spawn, within
+from pulsemq._tasks import result_of, shared, spawn, within
 from pulsemq.errors import Code, Error, Refused
 from pulsemq.options import ConsumerOptions, Start
 
@@ -121,7 +121,7 @@ class Committing(Acking):
         if (self._group_commits or stores_start) and not (p.open or p.collected):
             committing = shared(follow_redirects(partial(self._commit, p, offset)))
             with contextlib.suppress(Error):  # a restart then reports the gap again
-                await within(self._rebalance_timeout / 4, asyncio.shield(committing))
+                await within(self._rebalance_timeout / 4, result_of(committing))
 
     def _uncommitted(self) -> list[Partition]:
         """Return the partitions that may need a commit, without visiting the idle ones."""

@@ -16,7 +16,7 @@ from pulsemq import _login
 from pulsemq._address import Address
 from pulsemq._backoff import Backoff
 from pulsemq._connection import Connection
-from pulsemq._tasks import log, shared
+from pulsemq._tasks import log, result_of, shared
 from pulsemq._wire import Malformed
 from pulsemq.errors import Closed, Code, Disconnected, Error, Refused, Unreachable
 from pulsemq.interceptor import Interceptor
@@ -170,7 +170,7 @@ class Dialer:
             raise Unreachable(link.rejection)
         if not link.attempt or (link.attempt.done() and monotonic() >= link.retry_at):
             link.attempt = shared(self._attempt(link, role, address))
-        return await asyncio.shield(link.attempt)
+        return await result_of(link.attempt)
 
     async def _attempt(self, link: _Link, role: Role, address: Address) -> Connection:
         require_safe_for_token(self._settings, address)

@@ -45,10 +45,20 @@ def report_crash(cause: Exception) -> Error:
 
 
 def shared[T](work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-    """Spawn what many may wait for, behind a shield, or nobody any more when it fails."""
+    """Spawn what many may wait for with result_of, or nobody any more when it fails."""
     task = spawn(work)
     task.add_done_callback(lambda _: task.cancelled() or task.exception())
     return task
+
+
+async def result_of[T](task: asyncio.Task[T]) -> T:
+    """Wait for a shared task, which continues if the caller is canceled.
+
+    asyncio.shield would then log the task's exception as an error.
+    """
+    if not task.done():
+        await asyncio.wait([task])
+    return task.result()
 
 
 def fail(future: asyncio.Future[Any], error: Exception) -> None:
