@@ -3,6 +3,15 @@
 //! ```no_run
 #![doc = include_str!("../examples/hello.rs")]
 //! ```
+//!
+//! # Tracing
+//!
+//! The `tracing` feature creates these spans, with the target `pulsemq`:
+//!
+//! | Span | Level | Covers | Fields |
+//! |---|---|---|---|
+//! | `send` | debug | A send, until its result | `topic`, `partition`, `offset`, `error` |
+//! | `process` | info | A handler or responder | `topic`, `partition`, `offset`, `group`, `failed` |
 
 mod admin;
 #[cfg(test)]

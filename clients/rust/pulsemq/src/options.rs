@@ -116,7 +116,7 @@ options! {
         /// closed after three such intervals without a response. A delivery or session timeout
         /// under 30 seconds shortens the default, down to 1 second, except on the connections
         /// that receive messages and jobs.
-        keepalive: Duration = Duration::from_secs(3),
+        keepalive: Duration = ConnectOptions::ADAPTIVE_KEEPALIVE,
         /// The interval between refreshes of topic metadata.
         metadata_age: Duration = Duration::from_secs(60),
         /// The TLS settings for `mqs://`. If unset, the system's CAs are trusted.
@@ -204,7 +204,7 @@ options! {
         poll_interval: Duration = Duration::from_secs(300),
         /// The interval between commits of the acked messages. `None` selects manual mode, in which
         /// `recv` doesn't need an ack of the previous message. Acks are then committed every second,
-        /// but a handler's messages only when you call `commit`.
+        /// but a handler's messages only when you ack them or call `commit`.
         commit_interval: Option<Duration> = Some(Duration::from_secs(1)),
         /// The callback for assigned, revoked and lost partitions.
         on_rebalance: Option<OnRebalance> = None,

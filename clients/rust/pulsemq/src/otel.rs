@@ -1,5 +1,5 @@
 //! OpenTelemetry support. Enable the `otel` feature and add [`Tracing`] to the client's
-//! `interceptors`.
+//! `interceptors`. It uses `opentelemetry` 0.33.
 
 use std::any::Any;
 

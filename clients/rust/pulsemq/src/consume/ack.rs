@@ -2,12 +2,12 @@
 //! finished" in `docs/protocol/behaviour.md`.
 
 use std::ops::Range;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::Reader;
+use super::open_set::Run;
 use super::state::{Partition, PartitionId, State};
 use crate::waiting::Guard;
 use crate::{Error, ErrorKind, Record, TopicPartition};
@@ -126,30 +126,33 @@ impl State {
     }
 }
 
-/// Finishes one message if its partition passes a check, and returns whether it did.
+/// Finishes one message if it passes a check.
 #[inline]
 pub fn ack(
     state: &mut Guard<'_, State>,
     id: PartitionId,
     offset: i64,
-    check: impl FnOnce(&Partition) -> bool,
-) -> bool {
-    state.streaming.has_acked = true;
-    let Some(p) = state.partitions.get_mut(&id) else { return false };
-    if !check(p) {
-        return false;
+    check: impl FnOnce(&Partition, Run) -> bool,
+) {
+    let Some(p) = state.partitions.get_mut(&id) else { return };
+    let message = p.open.get(offset).or_else(|| p.collected.get(offset));
+    if !message.is_some_and(|message| check(p, message)) {
+        return;
     }
     p.finish(offset..offset + 1);
+    if !p.collected.is_empty() {
+        p.collected.remove(offset..offset + 1);
+    }
     if p.held {
         state.notify(); // a rebalance may be waiting
     }
     state.commits = true;
+    state.redeliveries.note_progress();
     if let Some(read) = &mut state.at_hand
         && (read.id, read.offset) == (id, offset)
     {
         read.blocks_next = false;
     }
-    true
 }
 
 impl Reader {
@@ -157,20 +160,22 @@ impl Reader {
     /// message without an ack, so acks may come in any order and from any task. An ack does no I/O.
     ///
     /// It does nothing if the message was already acked, or if the consumer has no group. After a
-    /// revocation, rewind or log truncation, it does nothing until the offset is delivered again, and
-    /// then finishes that message. [`GroupDelivery::ack`](crate::GroupDelivery::ack) covers only its
-    /// own delivery.
+    /// revocation or rewind, it does nothing until the message is delivered again. After a log
+    /// truncation, it never finishes the new message at the same offset.
     pub fn ack(&self, record: &Record) {
         let (state, Record { topic, partition, offset, .. }) = (&mut self.0.state.lock(), record);
         // The partition of the last read needs no lookup by name.
-        let is_own = |p: &Partition| {
-            p.place.name.partition == *partition && Arc::ptr_eq(&p.place.name.topic, topic)
+        let is_own = |id: &PartitionId| {
+            let name = state.partitions.get(id).map(|p| &p.place.name);
+            name.is_some_and(|name| name.partition == *partition && name.topic == *topic)
         };
-        if !state.at_hand.is_some_and(|read| ack(state, read.id, *offset, is_own))
-            && let Some(id) =
-                state.find(&TopicPartition { topic: topic.clone(), partition: *partition })
-        {
-            ack(state, id, *offset, |_| true);
+        let by_name =
+            || state.find(&TopicPartition { topic: topic.clone(), partition: *partition });
+        if let Some(id) = state.at_hand.map(|read| read.id).filter(is_own).or_else(by_name) {
+            let origin = state.origins.of(record);
+            ack(state, id, *offset, |p, run| {
+                origin.is_none_or(|origin| origin.includes(&p.place, run))
+            });
         }
     }
 
@@ -199,6 +204,7 @@ impl Reader {
         for id in state.select(|p| !state.calls.has(&p.place.name) && p.open.is_empty()) {
             state.partitions.entry(id).and_modify(Partition::end_deliveries);
         }
+        self.back_off(state);
         state.notify();
         e
     }

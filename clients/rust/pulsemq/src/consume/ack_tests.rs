@@ -88,13 +88,70 @@ async fn a_loop_that_exits_early_gives_its_message_back_without_an_error() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_commit_acks_the_last_delivery_unless_that_was_dropped() {
-    let (broker, mut group) = FakeGroup::start(1, 3, manual()).await;
-    let first = next(&mut group).await;
+async fn a_commit_never_acks_a_delivery() {
+    for dropped in [false, true] {
+        let (broker, mut group) = FakeGroup::start(1, 3, manual()).await;
+        let first = next(&mut group).await;
+        expect_unfinished(group.commit().await.unwrap_err(), 0);
+        drop(first);
+        next(&mut group).await.ack();
+        let _second = Some(next(&mut group).await).filter(|_| !dropped);
+        expect_unfinished(group.commit().await.unwrap_err(), 1);
+        assert_eq!((broker.committed(0), next(&mut group).await.offset), (1, 1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_after_an_early_exit_stores_the_acks_and_fails_once() {
+    for acked in [false, true] {
+        let (broker, group) = FakeGroup::start(1, 3, Default::default()).await;
+        let mut records = group.records();
+        records.recv().await.unwrap().unwrap().ack();
+        let last = records.recv().await.unwrap().unwrap();
+        if acked {
+            last.ack()
+        } else {
+            drop(last)
+        }
+        drop(records);
+        if !acked {
+            expect_unfinished(group.commit().await.unwrap_err(), 1);
+            assert_eq!(broker.committed(0), 1);
+        }
+        group.commit().await.unwrap();
+        assert_eq!(broker.committed(0), 1 + i64::from(acked));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_succeeds_once_a_new_loop_has_acked_the_abandoned_message() {
+    let (broker, group) = FakeGroup::start(1, 1, Default::default()).await;
+    let mut records = group.records();
+    drop((records.recv().await, records));
+    group.records().recv().await.unwrap().unwrap().ack();
     group.commit().await.unwrap();
-    drop((first, next(&mut group).await));
-    expect_unfinished(group.commit().await.unwrap_err(), 1);
-    assert_eq!((broker.committed(0), next(&mut group).await.offset), (1, 1));
+    assert_eq!(broker.committed(0), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_loop_that_never_acks_backs_off_until_it_finishes_a_message() {
+    let (_broker, group) = FakeGroup::start(1, 3, Default::default()).await;
+    let fail_and_read = async |offset| {
+        expect_unfinished(group.recv().await.unwrap().unwrap_err(), offset);
+        let began = tokio::time::Instant::now();
+        (recv(&group).await, began.elapsed())
+    };
+    for offset in 0..2 {
+        recv(&group).await;
+        assert!(fail_and_read(offset).await.1.is_zero());
+        assert!((10..=21).contains(&fail_and_read(offset).await.1.as_millis()));
+        for _ in 0..6 {
+            fail_and_read(offset).await;
+        }
+        let (record, waited) = fail_and_read(offset).await;
+        assert!((SECOND / 2..=SECOND).contains(&waited), "{waited:?}");
+        group.ack(&record);
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -152,25 +209,25 @@ async fn a_commit_in_a_revoke_callback_does_not_ack_the_last_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_commit_does_not_ack_a_concurrent_delivery() {
-    let (broker, mut group) = FakeGroup::start(1, 2, Default::default()).await;
-    let (first, second) = (next(&mut group).await, next(&mut group).await);
-    first.ack();
-    group.commit().await.unwrap();
-    assert_eq!(broker.committed(0), 1);
-    drop(second);
-    expect_unfinished(group.recv().await.unwrap().unwrap_err(), 1);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_commit_from_another_task_does_not_ack_the_first_delivery() {
-    let (broker, group) = FakeGroup::start(1, 1, Default::default()).await;
-    let (mut records, group) = (group.records(), Arc::new(group));
-    let (delivery, timer) = (records.recv().await, group.clone());
-    tokio::spawn(async move { timer.commit().await }).await.unwrap().unwrap();
-    assert_eq!(broker.committed(0), 0);
-    drop(delivery);
-    expect_unfinished(records.recv().await.unwrap().unwrap_err(), 0);
+async fn a_late_ack_of_a_truncated_record_does_not_finish_its_successor() {
+    for reassigned in [false, true] {
+        let (broker, group) = FakeGroup::start(1, 2, manual()).await;
+        let old = collect(&group).await;
+        broker.0.update(|state| (state.truncated_to, state.records) = (Some(1), 3));
+        group.recv().await.unwrap().unwrap_err();
+        if reassigned {
+            broker.assign(0..0);
+            sleep(50 * SECOND).await;
+            broker.assign(0..1);
+        }
+        let new = collect(&group).await;
+        group.ack_batch(&old);
+        sleep(2 * SECOND).await;
+        assert_eq!(broker.committed(0), 1);
+        group.ack_batch(&new);
+        sleep(2 * SECOND).await;
+        assert_eq!(broker.committed(0), 3);
+    }
 }
 
 #[tokio::test(start_paused = true)]

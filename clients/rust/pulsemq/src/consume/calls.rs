@@ -9,7 +9,8 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::Reader;
-use super::state::{Partition, PartitionId, Position, State, at};
+use super::sending::{Sending, end_after_sends};
+use super::state::{Partition, PartitionId, State};
 use crate::produce::Sends;
 use crate::waiting::Guard;
 use crate::{Error, ErrorKind, PayloadError, Record, TopicPartition};
@@ -24,6 +25,7 @@ pub struct Calls {
     pub failure: Option<Error>,
     /// The number of calls that have returned, and wait for their sends.
     pub waiting: usize,
+    pub sending: Sending,
     /// The key is the name, because a partition can be lost and return with another ID.
     running: BTreeMap<TopicPartition, Running>,
     /// Canceled calls that have outlasted the poll interval. They keep a slot, but not their partition.
@@ -41,76 +43,36 @@ struct Running {
     alive: Option<oneshot::Sender<()>>,
 }
 
-/// The calls that were waiting for their sends at a partition's last seek. No commit passes them.
-#[derive(Clone, Copy)]
-pub struct SeekedPast {
-    pub from: Position,
-    /// The number of the last such call.
-    last_wait: u64,
-    remaining: usize,
-}
-
-impl Partition {
-    /// Keeps the waiting calls unfinished during a seek, because the application can't see them.
-    pub fn keep_waiting_calls(&mut self) {
-        if self.waiting_calls > 0 {
-            let earlier = self.seeked_past.map(|calls| calls.from);
-            let first = self.first_open();
-            let from = earlier.filter(|from| from.offset < first.offset).unwrap_or(first);
-            self.seeked_past =
-                Some(SeekedPast { from, last_wait: self.last_wait, remaining: self.waiting_calls });
-        }
-    }
-}
-
 /// The records of a call.
 #[derive(Clone)]
-struct Span {
-    id: PartitionId,
+pub struct Span {
+    pub id: PartitionId,
     moves: u64,
-    offsets: Range<i64>,
+    pub offsets: Range<i64>,
 }
 
 impl Span {
+    /// Returns the offsets that no seek, rewind or truncation has taken from the call.
+    fn valid_offsets(&self, p: &Partition) -> Range<i64> {
+        self.offsets.start..self.offsets.end.min(p.valid_below(self.moves))
+    }
+
     /// Finishes the records or gives them back, unless their partition has been moved or lost.
-    fn end(&self, reader: &Reader, state: &mut State, succeeded: bool) {
+    pub fn end(&self, reader: &Reader, state: &mut State, succeeded: bool) {
         let Some(p) = state.partitions.get_mut(&self.id) else { return };
-        let offsets = self.offsets.start..self.offsets.end.min(p.valid_below(self.moves));
+        let offsets = self.valid_offsets(p);
         if offsets.is_empty() {
             return;
         }
         if succeeded {
-            if state.manual && p.open.first_below(offsets.end).is_some() {
-                p.collected_from = Some(p.committable());
-            }
             p.finish(offsets);
+            state.redeliveries.note_progress();
         } else {
             reader.give_back(state, self.id, offsets.start);
         }
     }
 
-    /// Ends a call that was waiting during a seek. A failure moves the partition back to it.
-    fn end_after_seek(&self, reader: &Reader, state: &mut State, succeeded: bool) {
-        let Some(p) = state.partitions.get_mut(&self.id) else { return };
-        if state.manual {
-            p.collected_from = Some(p.committable());
-        }
-        p.seeked_past.take_if(|calls| {
-            calls.remaining -= 1;
-            calls.remaining == 0
-        });
-        if !succeeded {
-            let offset = self.offsets.start.min(p.first_open().offset);
-            p.keep_waiting_calls();
-            p.move_to(at(offset), false);
-            p.acks.floor = p.acks.floor.min(offset);
-            p.skipped = p.acks.open.map(|transaction| (transaction, offset)).or(p.skipped);
-            state.stop(self.id);
-            reader.start(state, self.id);
-        }
-    }
-
-    fn describe(
+    pub fn describe(
         &self,
         TopicPartition { topic, partition }: &TopicPartition,
         e: PayloadError,
@@ -120,32 +82,6 @@ impl Span {
             "the handler failed at offset {offset} of topic {topic:?} partition {partition}: {e}"
         );
         ErrorKind::Handler.because(text).with_source(e)
-    }
-
-    /// Ends a call whose handler has returned `Ok`, once its sends have ended.
-    async fn end_after(self, reader: Reader, sends: Sends, wait: u64) {
-        sends.ended().await;
-        reader.0.state.update(|state| {
-            let Some(p) = state.partitions.get_mut(&self.id) else { return };
-            p.waiting_calls -= 1;
-            state.calls.waiting -= 1;
-            if state.left {
-                return;
-            }
-            let succeeded = sends.have_succeeded();
-            // Without a loop that returns the failure, it stays with the producer's flush.
-            if !succeeded
-                && state.calls.looping
-                && let Some(e) = sends.take_failure()
-            {
-                state.calls.failure.get_or_insert(self.describe(&p.place.name, e.into()));
-            }
-            if p.seeked_past.is_some_and(|calls| wait <= calls.last_wait) {
-                self.end_after_seek(&reader, state, succeeded);
-            } else {
-                self.end(&reader, state, succeeded);
-            }
-        });
     }
 }
 
@@ -278,16 +214,13 @@ impl Drop for Call {
             let running = state.calls.running.remove(name);
             let canceled = running.is_none_or(|call| call.alive.is_none());
             match outcome.filter(|_| !canceled) {
-                Some(Ok(sends)) if sends.have_succeeded() => span.end(reader, state, true),
                 Some(Ok(sends)) => {
-                    // A call is canceled when its partition is removed, so this one still exists.
-                    if let Some(p) = state.partitions.get_mut(&span.id) {
-                        p.waiting_calls += 1;
-                        p.last_wait += 1;
-                        state.calls.waiting += 1;
-                        let ending = span.clone().end_after(reader.clone(), sends, p.last_wait);
-                        reader.0.cluster.runtime.spawn(ending);
+                    if state.manual
+                        && let Some(p) = state.partitions.get_mut(&span.id)
+                    {
+                        p.collect(span.valid_offsets(p));
                     }
+                    end_after_sends(reader, state, span, sends);
                 }
                 Some(Err(e)) => {
                     state.calls.failure.get_or_insert(e);

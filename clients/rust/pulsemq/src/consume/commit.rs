@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::ack::Read;
+use super::ack::{Read, ack};
 use super::group::Group;
 use super::rebalances::in_callback;
 use super::state::{Partition, PartitionId, State};
@@ -103,7 +103,7 @@ impl Group {
             let owned = state.at_hand.is_none_or(|read| state.partitions.contains_key(&read.id));
             let unfinished = self.ack_last_read(state, may_ack);
             for id in &ids {
-                state.partitions.entry(*id).and_modify(|p| p.collected_from = None);
+                state.partitions.entry(*id).and_modify(Partition::release_collected);
             }
             let blocked = ids.iter().any(|id| state.partitions[id].acks.block_commits());
             state.notify();
@@ -135,24 +135,23 @@ impl Group {
             .await;
     }
 
-    /// Acks the last read. If another message is open, it gives that back and returns its error.
-    /// Without `may_ack`, a loop may still be working on its last read.
+    /// Acks the last read, unless it is a delivery. If a message is still open, it gives that back
+    /// and returns its error. Without `may_ack`, a loop may still be working on its last read.
     fn ack_last_read(&self, state: &mut Guard<'_, State>, may_ack: bool) -> Option<Error> {
         if state.calls.looping {
             return None;
         }
-        let last = state.at_hand;
-        let is_earlier = |id, p: &Partition| {
-            last.is_none_or(|last| last.id != id || p.open.first_below(last.offset).is_some())
-        };
-        let earlier = state.first_unacked("before the commit of a later read", is_earlier);
-        if let Some(Read { id, offset, streamed, .. }) = last.filter(|_| may_ack)
-            && (!streamed || (earlier.is_none() && state.streaming.acks_by_commit()))
-        {
-            state.partitions.entry(id).and_modify(|p| p.finish(offset..offset + 1));
+        if let Some(Read { id, offset, streamed: false, .. }) = state.at_hand.filter(|_| may_ack) {
+            ack(state, id, offset, |_, _| true);
         }
-        let e = state.dropped.take().or(earlier)?;
-        Some(self.reader.fail_unfinished(state, e))
+        let in_progress = state.at_hand.filter(|_| !may_ack);
+        let open = state.first_unacked("before the commit", |id, p| {
+            in_progress
+                .is_none_or(|read| read.id != id || p.open.first_below(read.offset).is_some())
+        });
+        let abandoned = state.exits.for_commit.take();
+        let unfinished = state.dropped.take().or(open);
+        unfinished.map(|e| self.reader.fail_unfinished(state, e)).or(abandoned)
     }
 
     /// Commits the finished records of these partitions. A consumer in manual mode that only looks

@@ -16,33 +16,19 @@ use crate::{Error, ErrorKind, Record, Result};
 
 const ADD_ACK: &str = "Add delivery.ack() after you process or skip it, or use group.handle()";
 
-/// How the application uses a group's streams.
+/// The loops that have exited without an ack of their last delivery.
 #[derive(Default)]
-pub struct Streaming {
-    /// Whether the application has acked a message itself.
-    pub has_acked: bool,
-    /// The task of the last read before the first ack.
-    task: Option<tokio::task::Id>,
-    /// The error text for the last delivery that a loop has exited with, and whether the log has it.
+pub struct Exits {
+    /// The error for the last such delivery, until a commit returns it or reading continues.
+    pub for_commit: Option<Error>,
+    /// The text of that error, and whether the log has it.
     last_abandoned: Option<(String, bool)>,
 }
 
-impl Streaming {
-    #[inline]
-    pub fn note_read(&mut self) {
-        if !self.has_acked {
-            self.task = tokio::task::try_id();
-        }
-    }
-
-    /// Returns whether the caller is a loop that commits instead of acking. In any other program,
-    /// the last delivery may still be in progress during a commit.
-    pub fn acks_by_commit(&self) -> bool {
-        !self.has_acked && self.task == tokio::task::try_id()
-    }
-
-    /// Warns of a program that starts a loop for each read, and so repeats one message forever.
-    fn note_exit(&mut self, e: &Error) {
+impl Exits {
+    /// Notes an exit. It warns of a program that starts a loop for each read, and so repeats one
+    /// message forever.
+    fn add(&mut self, e: Error) {
         let text = e.to_string();
         match &mut self.last_abandoned {
             Some((last, logged)) if *last == text => {
@@ -52,6 +38,7 @@ impl Streaming {
             }
             other => *other = Some((text, false)),
         }
+        self.for_commit = Some(e);
     }
 }
 
@@ -74,7 +61,7 @@ impl GroupDelivery {
     pub fn ack(mut self) {
         let Some((id, moves)) = self.source.take() else { return };
         let offset = self.record.offset;
-        ack(&mut self.reader.0.state.lock(), id, offset, |p| offset < p.valid_below(moves));
+        ack(&mut self.reader.0.state.lock(), id, offset, |p, _| offset < p.valid_below(moves));
     }
 }
 
@@ -121,6 +108,7 @@ impl Reader {
 
 /// One loop over a [`GroupConsumer`](crate::GroupConsumer), which is also a `Stream`. If the loop
 /// exits before an ack, as by `?`, the next loop gets that message again, without an error.
+/// A [`commit`](crate::GroupConsumer::commit) before then fails once.
 pub struct Records {
     pub(super) reader: Reader,
     /// The consumer, until the first read has checked that it still exists.
@@ -154,7 +142,7 @@ impl Drop for Records {
         self.reader.0.state.cancel(&self.ticket);
         let mut state = self.reader.0.state.lock();
         if let Some(e) = state.dropped.take() {
-            state.streaming.note_exit(&e);
+            state.exits.add(e);
         }
     }
 }

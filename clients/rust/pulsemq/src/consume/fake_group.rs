@@ -14,6 +14,9 @@ use crate::{GroupConsumer, GroupOptions, Message, test_log};
 pub const SECOND: Duration = Duration::from_secs(1);
 pub const MOMENT: Duration = Duration::from_millis(100);
 
+/// The position of a batch's leader epoch, which its checksum doesn't cover.
+const EPOCH_AT: usize = 12;
+
 #[derive(Default)]
 pub struct State {
     /// The number of records in each partition.
@@ -32,6 +35,8 @@ pub struct State {
     /// The log end of a truncation, which the next fetch reports.
     pub truncated_to: Option<i64>,
     pub is_member: bool,
+    /// Each truncation starts a leader epoch at its offset.
+    epoch_starts: Vec<i64>,
     assignment: GroupAssignment,
     applied: i64,
     subscription: Option<Call>,
@@ -149,7 +154,9 @@ impl FakeGroup {
         if let Some(code) = self.0.lock().fetch_error.take() {
             return call.reject(code);
         }
-        if let Some(end_offset) = self.0.lock().truncated_to.take() {
+        let truncated_to = self.0.lock().truncated_to.take();
+        if let Some(end_offset) = truncated_to {
+            self.0.lock().epoch_starts.push(end_offset);
             let truncation = Some(Truncation { end_offset, ..Default::default() });
             return call.fail(&Failure {
                 code: Code::LOG_TRUNCATED,
@@ -164,7 +171,14 @@ impl FakeGroup {
             let code = Code::OFFSET_OUT_OF_RANGE;
             return call.fail(&Failure { code, offsets, ..Default::default() });
         }
-        let batches = offsets.flat_map(|offset| batch(offset, &Message::new("t", "v"))).collect();
+        let batches = offsets.flat_map(|offset| self.batch_at(offset)).collect();
         call.respond(&FetchResponse { batches, ..Default::default() });
+    }
+
+    fn batch_at(&self, offset: i64) -> Vec<u8> {
+        let epoch = self.0.lock().epoch_starts.iter().filter(|start| **start <= offset).count();
+        let mut data = batch(offset, &Message::new("t", "v")).to_vec();
+        data[EPOCH_AT..][..4].copy_from_slice(&(epoch as i32).to_be_bytes());
+        data
     }
 }

@@ -135,19 +135,18 @@ impl GroupConsumer {
         Records { reader: self.reader.clone(), consumer, ticket: Ticket::default() }
     }
 
-    /// Acks the message of the last read, commits all finished messages, and waits until the commit
-    /// is durable. It acks nothing while a [handler](Self::handle) runs, or in a rebalance callback.
-    /// It first waits for the sends of the handler calls that have returned.
+    /// Acks the message of the last [`recv`](Reader::recv), commits all finished messages, and waits
+    /// until the commit is durable. It first waits for the sends of the handler calls that have
+    /// returned. It acks nothing while a [handler](Self::handle) runs, or in a rebalance callback.
     ///
-    /// A [`GroupDelivery`] may still be in progress during a commit. So a commit acks it only if the
-    /// same task has read it, and the application has never acked a message itself.
+    /// It never acks a [`GroupDelivery`], which may still be in progress. Call its `ack` first.
     ///
     /// # Errors
     ///
-    /// Fails with [`ErrorKind::Unfinished`] if a message of an earlier read has no ack, or if a
-    /// delivery was dropped. That message is then redelivered. A read that times out counts as the
-    /// last read. It also fails if a transaction on the messages is open or has just been aborted.
-    /// If a [`Records`] loop exits without an ack, a later commit succeeds without that message.
+    /// Stores the finished messages and then fails with [`ErrorKind::Unfinished`] if a delivery or a
+    /// message of an earlier read has no ack, even after its loop has exited. That message is
+    /// redelivered. A read that times out counts as the last read. It also fails if a transaction on
+    /// the messages is open or has just been aborted.
     ///
     /// It fails with `STALE_EPOCH` if the last message's partition was lost, or has moved because a
     /// rebalance reached its deadline. After a close, it works until another consumer takes over,

@@ -24,13 +24,16 @@ impl GroupConsumer {
     /// when its handler returns `Ok`.
     ///
     /// The message also waits for the sends that its handler has [submitted](crate::Producer::submit),
-    /// while the next call starts. If one fails and nobody has awaited it, the call has failed. This
-    /// doesn't cover a task that the handler spawns.
+    /// while the next call starts. If one fails, so does the call, unless the handler has received
+    /// the error before it returned. A task that the handler spawns is not part of the call.
     ///
     /// Each partition's messages are handled in order, and several partitions can
     /// [run at a time](Self::with_concurrency). A rebalance or a close waits for the running calls,
     /// so a handler must not await [`close`](Self::close). A call is canceled if its partition is
     /// lost, a close reaches its deadline, or you drop this future. Its message is then redelivered.
+    ///
+    /// A rebalance waits for three quarters of the `rebalance_timeout`, or 45 seconds by default. If a
+    /// call outlasts the `poll_interval`, the consumer cancels it, leaves its group and rejoins.
     ///
     /// # Errors
     ///
@@ -140,7 +143,7 @@ impl<'a> Dispatcher<'a> {
             return Err(group.reader.fail_unfinished(state, e));
         }
         (state.calls.looping, state.calls.failure) = (true, None);
-        (state.at_hand, state.last_read) = (None, None);
+        (state.at_hand, state.last_read, state.exits.for_commit) = (None, None, None);
         Ok(Self { group, batch_size })
     }
 

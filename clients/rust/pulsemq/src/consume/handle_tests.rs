@@ -328,3 +328,24 @@ async fn in_manual_mode_only_the_application_commits_the_messages_of_a_handler()
         assert_eq!(broker.committed(0), 1);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn in_manual_mode_a_handler_can_ack_the_messages_that_it_has_collected() {
+    let (broker, group) = FakeGroup::start(1, 5, super::handover_tests::manual()).await;
+    let mut rows = Vec::new();
+    let handler = |record| {
+        rows.push(record);
+        if rows.len() == 3 {
+            group.ack_batch(&std::mem::take(&mut rows));
+        }
+        async { Result::<()>::Ok(()) }
+    };
+    assert!(timeout(3 * SECOND, group.handle(handler)).await.is_err());
+    assert_eq!(broker.committed(0), 3);
+    group.ack(&rows[1]);
+    sleep(2 * SECOND).await;
+    assert_eq!(broker.committed(0), 3);
+    group.ack(&rows[0]);
+    sleep(2 * SECOND).await;
+    assert_eq!(broker.committed(0), 5);
+}

@@ -163,6 +163,7 @@ async fn a_commit_after_a_close_skips_the_message_of_a_loop_that_exited() {
     let current = records.recv().await.unwrap().unwrap();
     group.close().await;
     drop((current, records));
+    assert_eq!(group.commit().await.unwrap_err().kind(), crate::ErrorKind::Unfinished);
     group.commit().await.unwrap();
     assert_eq!(broker.committed(0), 1);
 }

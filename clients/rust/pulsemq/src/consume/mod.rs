@@ -4,6 +4,7 @@ mod ack;
 #[cfg(test)]
 mod ack_tests;
 mod calls;
+mod collected;
 mod commit;
 mod consumer;
 mod delivering;
@@ -19,10 +20,13 @@ mod handover;
 #[cfg(test)]
 mod handover_tests;
 mod open_set;
+mod origins;
 mod prefetched;
 mod reader;
 mod rebalances;
+mod redeliveries;
 mod room;
+mod sending;
 mod state;
 #[cfg(test)]
 mod tests;

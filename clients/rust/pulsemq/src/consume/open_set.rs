@@ -27,7 +27,7 @@ impl Run {
         Self { start: Position { offset, ..self.end }, ..self }
     }
 
-    fn ending_at(self, offset: i64) -> Self {
+    pub fn ending_at(self, offset: i64) -> Self {
         Self { end: Position { offset, ..self.end }, ..self }
     }
 }
@@ -51,9 +51,14 @@ impl OpenSet {
         self.first().map(|run| run.start.offset).filter(|first| *first < limit)
     }
 
+    /// Returns the first consecutive messages at or after an offset.
+    pub fn run_from(&self, offset: i64) -> Option<Run> {
+        Some(self.0.get(self.search(offset))?.starting_at(offset))
+    }
+
     /// Returns the first message at or after an offset.
     pub fn first_from(&self, offset: i64) -> Option<Run> {
-        let run = self.0.get(self.search(offset))?.starting_at(offset);
+        let run = self.run_from(offset)?;
         Some(run.ending_at(run.start.offset + 1))
     }
 
@@ -88,6 +93,14 @@ impl OpenSet {
             before.end = run.end;
         } else {
             self.0.insert(index, run);
+        }
+    }
+
+    /// Merges the last runs until this many are left, which adds the offsets between them.
+    pub fn limit(&mut self, runs_max: usize) {
+        if self.0.len() > runs_max {
+            self.0[runs_max - 1].end = self.0[self.0.len() - 1].end;
+            self.0.truncate(runs_max);
         }
     }
 
@@ -145,4 +158,15 @@ fn an_open_set_agrees_with_a_plain_set() {
         let expected = model.range(from..).next().map(|open| (*open, after(open - 1).epoch));
         assert_eq!(found, expected);
     }
+}
+
+#[test]
+fn a_limited_set_keeps_all_of_its_messages() {
+    let (mut set, due) = (OpenSet::default(), Instant::now());
+    for offset in (0..20).step_by(2) {
+        set.add(Run { start: super::state::at(offset), end: super::state::at(offset + 1), due });
+        set.limit(3);
+    }
+    let runs: Vec<_> = set.0.iter().map(|run| run.start.offset..run.end.offset).collect();
+    assert_eq!(runs, [0..1, 2..3, 4..19]);
 }

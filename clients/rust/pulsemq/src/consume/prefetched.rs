@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::origins::Origins;
 use super::room::{Room, Space};
 use super::state::Position;
+use crate::net::Place;
 use crate::records::Batch;
 use crate::waiting::Watched;
 use crate::{Error, Record, Result, TopicPartition};
@@ -123,9 +125,10 @@ impl Prefetched {
     }
 
     /// Decodes the batch that `find_next_batch` found, and returns its size.
-    pub fn decode_next(&mut self, name: &TopicPartition) -> Option<Result<usize>> {
+    pub fn decode_next(&mut self, place: &Place, origins: &mut Origins) -> Option<Result<usize>> {
         let batch = self.open.as_mut()?.next.take()?;
-        Some(batch.records(name).map(|records| {
+        let name = TopicPartition { topic: origins.topic_name(place, batch.epoch), ..place.name };
+        Some(batch.records(&name).map(|records| {
             (self.records, self.batch_end) = (records.into(), Some(Position::after(&batch)));
             batch.size()
         }))

@@ -67,7 +67,8 @@ impl Reader {
     /// consumer resumes by itself after a [temporary](crate::Error::temporary) one, so keep reading.
     ///
     /// In a consumer group, [`ack`](Self::ack) each message. The next call otherwise fails with
-    /// [`ErrorKind::Unfinished`], and the message is redelivered. To read on before you ack, set
+    /// [`ErrorKind::Unfinished`], and the message is redelivered. If that keeps happening, reads back
+    /// off for up to a second. To read on before you ack, set
     /// [`commit_interval`](crate::GroupOptions::commit_interval) to `None`.
     pub async fn recv(&self) -> Option<Result<Record>> {
         let mut waiter = self.0.state.watch();
@@ -118,6 +119,7 @@ impl Reader {
         if state.closed {
             return Some(state.errors.pop_front()); // a commit still covers the last read
         }
+        state.exits.for_commit = None;
         let previous = state.at_hand.take();
         if state.may_read(previous, now) {
             return None;
@@ -138,7 +140,8 @@ impl Reader {
         if let Some(e) = state.errors.pop_front() {
             return Some(Err(e));
         }
-        if state.session_ends.is_some() && now > state.session_ends {
+        let session_has_ended = state.session_ends.is_some() && now > state.session_ends;
+        if session_has_ended || state.redeliveries.is_paused() {
             return None;
         }
         let item = state.take(self.0.options.fetch_bytes as usize);
@@ -266,13 +269,10 @@ fn end_read(
     previous: Option<PartitionId>,
     source: Option<&mut Option<(PartitionId, u64)>>,
 ) {
-    let State { at_hand, last_read, manual, streaming, .. } = &mut **state;
+    let State { at_hand, last_read, manual, .. } = &mut **state;
     if let Some(read) = at_hand {
         match source {
-            Some(source) => {
-                (*source, read.streamed) = (Some((read.id, read.moves)), true);
-                streaming.note_read();
-            }
+            Some(source) => (*source, read.streamed) = (Some((read.id, read.moves)), true),
             None => read.blocks_next = !*manual,
         }
         if *manual {

@@ -6,11 +6,14 @@ use std::ops::Range;
 use tokio::time::Instant;
 
 use super::ack::{Deadlines, Read};
-use super::calls::{Calls, SeekedPast};
+use super::calls::Calls;
 use super::delivering::Delivering;
-use super::delivery::Streaming;
+use super::delivery::Exits;
 use super::open_set::{OpenSet, Run};
+use super::origins::Origins;
 use super::prefetched::Prefetched;
+use super::redeliveries::Redeliveries;
+use super::sending::SeekedPast;
 use super::transaction::Acks;
 use crate::net::Place;
 use crate::protocol::CommitOffsetItem;
@@ -29,6 +32,10 @@ impl Position {
     pub fn after(batch: &Batch) -> Self {
         Self { offset: batch.next, epoch: batch.epoch }
     }
+
+    pub fn at_most(self, limit: Option<Self>) -> Self {
+        limit.filter(|limit| limit.offset < self.offset).unwrap_or(self)
+    }
 }
 
 pub fn at(offset: i64) -> Position {
@@ -44,9 +51,8 @@ pub struct Partition {
     pub position: Position, // to be returned
     /// In a group, the messages that were returned and are neither finished nor in a transaction.
     pub open: OpenSet,
-    /// In manual mode, the position before the first message that a handler has finished since the
-    /// application's last commit. The handler may only have collected it for a later write.
-    pub collected_from: Option<Position>,
+    /// In manual mode, the messages whose handler has returned, and that no ack or commit covers.
+    pub collected: OpenSet,
     /// Counts the seeks and rewinds, each of which ends the earlier deliveries and handler calls.
     pub moves: u64,
     /// The offsets of the latest moves that were log truncations, which keep the messages below them.
@@ -77,12 +83,15 @@ impl Partition {
         self.open.first().map_or(self.position, |run| run.start)
     }
 
+    /// Returns the position of the first message that is open, staged or waiting for its sends.
+    pub fn first_unfinished(&self) -> Position {
+        let staged = self.acks.staged.first().map(|run| run.start);
+        self.first_open().at_most(staged).at_most(self.seeked_past.map(|calls| calls.from))
+    }
+
     /// Returns the position that the consumer may commit.
     pub fn committable(&self) -> Position {
-        let limits =
-            self.acks.staged.first().map(|run| run.start).into_iter().chain(self.collected_from);
-        let limits = limits.chain(self.seeked_past.map(|calls| calls.from));
-        limits.fold(self.first_open(), |a, b| if b.offset < a.offset { b } else { a })
+        self.first_unfinished().at_most(self.collected.first().map(|run| run.start))
     }
 
     /// Returns whether no successful commit covers a record that was returned.
@@ -140,6 +149,7 @@ impl Partition {
     pub fn read_from(&mut self, position: Position) {
         self.forget_from(position.offset);
         self.acks.staged.remove(position.offset..i64::MAX);
+        self.collected.remove(position.offset..i64::MAX);
         self.position = position;
         self.returned.end = self.returned.end.min(position.offset);
     }
@@ -203,7 +213,9 @@ pub struct State {
     pub last_read: Option<PartitionId>,
     /// The error for a delivery that was dropped without an ack, until a read or commit returns it.
     pub dropped: Option<Error>,
-    pub streaming: Streaming,
+    pub exits: Exits,
+    pub redeliveries: Redeliveries,
+    pub origins: Origins,
     /// Only a group has deadlines and open messages.
     pub deadlines: Option<Deadlines>,
     /// Since when it is the application's turn; none while it waits for records.
@@ -240,7 +252,7 @@ impl State {
             owner_epoch,
             position: at(-1),
             open: OpenSet::default(),
-            collected_from: None,
+            collected: OpenSet::default(),
             moves: 0,
             truncations: Vec::new(),
             waiting_calls: 0,
@@ -384,7 +396,7 @@ impl State {
             if self.turn_bytes >= turn_bytes_max {
                 self.end_turn();
                 self.enqueue(id);
-            } else if let Some(decoded) = p.prefetched.decode_next(&p.place.name) {
+            } else if let Some(decoded) = p.prefetched.decode_next(&p.place, &mut self.origins) {
                 match decoded.map_err(|e| e.about(p.place.name.clone(), None)) {
                     Ok(bytes) => self.turn_bytes += bytes,
                     Err(e) => {
@@ -419,7 +431,7 @@ impl State {
                 return;
             }
             p.skip_gap();
-            match p.prefetched.decode_next(&p.place.name) {
+            match p.prefetched.decode_next(&p.place, &mut self.origins) {
                 None => return,
                 Some(Ok(_)) => {}
                 Some(Err(e)) => {

@@ -101,7 +101,8 @@ impl GroupConsumer {
         let reject = |why| fail(Code::INVALID_TRANSACTION_STATE, why);
         let state = &mut *self.group.state().lock();
         state.away_since = state.away_since.and(Some(Instant::now()));
-        (state.commits, state.streaming.has_acked) = (true, true);
+        state.commits = true;
+        let origin = state.origins.of(record);
         let id = state.find(&TopicPartition { topic: topic.clone(), partition: *partition });
         let Some((id, p)) = id.zip(id.and_then(|id| state.touch(id))) else {
             return fail(Code::STALE_EPOCH, "the consumer does not own the partition");
@@ -121,7 +122,9 @@ impl GroupConsumer {
         let Some(run) = p.open.get(*offset) else {
             return reject("an ack or its handler has finished it, so an abort can't redeliver it");
         };
-        if p.acks.in_doubt.is_some() {
+        if origin.is_some_and(|origin| !origin.includes(&p.place, run)) {
+            return reject("the log was truncated, and another record now has that offset");
+        } else if p.acks.in_doubt.is_some() {
             return reject("the outcome of an earlier transaction is unknown; call recv again");
         } else if p.acks.rewind && p.open.first_below(*offset).is_some() {
             return reject("the transaction for an earlier record was aborted; call recv again");
@@ -216,6 +219,8 @@ impl StagedOffset {
             if committed {
                 (p.acks.floor, p.committed) = (offset, p.committed.max(Some(offset)));
                 p.acks.staged = OpenSet::default();
+                p.collected.remove(0..offset);
+                state.redeliveries.note_progress();
                 if p.position.offset < offset {
                     p.position = self.next;
                 }

@@ -12,6 +12,12 @@ const SHORTEST: Duration = Duration::from_secs(1);
 /// A deadline has room for three attempts of three intervals each, and one interval to reconnect.
 const INTERVALS_PER_DEADLINE: u32 = 10;
 
+impl ConnectOptions {
+    /// The default `keepalive`. It stands for 3 seconds, or less for a short delivery or session timeout.
+    // The extra nanosecond distinguishes it from an application's own 3 seconds.
+    pub const ADAPTIVE_KEEPALIVE: Duration = Duration::new(3, 1);
+}
+
 /// The interval that a client's connections of one role share.
 #[derive(Clone)]
 pub struct Keepalive {
@@ -21,7 +27,7 @@ pub struct Keepalive {
 
 impl Keepalive {
     pub fn new(interval: Duration) -> Self {
-        let fixed = interval != ConnectOptions::default().keepalive;
+        let fixed = interval != ConnectOptions::ADAPTIVE_KEEPALIVE;
         let keepalive = Self { interval: Arc::default(), fixed };
         *keepalive.interval.lock() = interval;
         keepalive
@@ -37,5 +43,16 @@ impl Keepalive {
             let mut interval = self.interval.lock();
             *interval = (deadline / INTERVALS_PER_DEADLINE).clamp(SHORTEST, *interval);
         }
+    }
+}
+
+#[test]
+fn only_the_default_keepalive_is_shortened() {
+    let explicit = Duration::from_secs(3);
+    let cases = [(ConnectOptions::default().keepalive, SHORTEST), (explicit, explicit)];
+    for (configured, expected) in cases {
+        let keepalive = Keepalive::new(configured);
+        keepalive.fit(Duration::from_secs(5));
+        assert_eq!(keepalive.interval(), expected);
     }
 }

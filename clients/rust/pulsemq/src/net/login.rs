@@ -42,7 +42,10 @@ impl Login {
     }
 
     /// Returns credentials for a JSON Web Token. The client calls `provide` for each new
-    /// connection, and again at 80% of the token's lifetime to keep the connection open.
+    /// connection, and again at 80% of the token's lifetime to keep the connection open. It should
+    /// therefore cache the token. If a token is rejected, consumers only log that and ask for another.
+    ///
+    /// A token needs `mqs://`, unless the broker is on loopback or you set `allow_plaintext_token`.
     pub fn token<F, E: Display>(provide: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Result<String, E>> + Send + 'static,

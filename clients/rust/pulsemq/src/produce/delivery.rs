@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use super::failures::FailedBatch;
+use super::sends::{CallId, Sends};
 use crate::waiting::{Ticket, Watched};
 use crate::{Result, Stored};
 
@@ -21,18 +22,29 @@ pub struct Part {
 }
 
 /// A future for the result of a buffered message. The message is sent whether or not you await it.
-/// If it fails and you don't await it, its handler call fails, or else the next flush or close.
+/// If it fails and you don't await it, the next flush or close fails.
+///
+/// A handler's message fails its call instead, unless the handler itself receives the error before
+/// it returns. Awaiting this future in a spawned task doesn't count.
 pub struct Delivery {
     outcome: Arc<Outcome>,
     index: usize,
+    /// The handler call that has sent the message.
+    call: Option<CallId>,
     ticket: Ticket,
     /// An interceptor only traces an error, so a flush must still report it.
     for_interceptor: bool,
 }
 
 impl Delivery {
-    pub(super) fn new(outcome: &Arc<Outcome>, index: usize) -> Self {
-        Self { outcome: outcome.clone(), index, ticket: Ticket::default(), for_interceptor: false }
+    pub(super) fn new(outcome: &Arc<Outcome>, index: usize, call: Option<CallId>) -> Self {
+        Self {
+            outcome: outcome.clone(),
+            index,
+            call,
+            ticket: Ticket::default(),
+            for_interceptor: false,
+        }
     }
 
     pub(super) fn for_interceptor(mut self) -> Self {
@@ -43,7 +55,7 @@ impl Delivery {
 
 impl Clone for Delivery {
     fn clone(&self) -> Self {
-        Self::new(&self.outcome, self.index)
+        Self::new(&self.outcome, self.index, self.call)
     }
 }
 
@@ -57,14 +69,14 @@ impl Future for Delivery {
     type Output = Result<Stored>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Self { outcome, index, ticket, for_interceptor } = self.get_mut();
+        let Self { outcome, index, call, ticket, for_interceptor } = self.get_mut();
         let mut parts = outcome.lock();
         let Some(part) = parts.iter_mut().find(|part| part.range.contains(index)) else {
             return parts.pending(ticket, cx);
         };
         let position = *index - part.range.start;
         if let (Some(failed), false) = (&mut part.failed, *for_interceptor) {
-            failed.receive(position);
+            failed.receive(position, Sends::receipt_for(*call));
         }
         let first = part.first.clone()?;
         Poll::Ready(Ok(Stored { offset: first.offset.map(|base| base + position as i64), ..first }))

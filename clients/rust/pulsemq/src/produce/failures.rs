@@ -89,7 +89,7 @@ impl ProducerFailures {
         let mut entries = self.client.0.lock();
         let batch = entries.next_number();
         entries.all.insert((self.number, batch), Entry { count, batch, cause: cause.clone() });
-        FailedBatch { producer: self.clone(), batch, received: vec![false; count] }
+        FailedBatch { producer: self.clone(), batch, receipts: vec![Receipt::Missing; count] }
     }
 
     /// Returns an error for the producer's unreported failures, and forgets them.
@@ -104,16 +104,26 @@ impl Drop for ProducerFailures {
     }
 }
 
+/// Who has received the error of a message.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Receipt {
+    Missing,
+    /// A flush doesn't report the error, but it still fails the handler call that sent the message.
+    Application,
+    /// The handler call that sent the message has received the error before it returned.
+    Handler,
+}
+
 /// A failed batch whose errors the application can still receive.
 pub struct FailedBatch {
     producer: Arc<ProducerFailures>,
     batch: u64,
-    received: Vec<bool>, // by message
+    receipts: Vec<Receipt>, // by message
 }
 
 impl FailedBatch {
-    pub fn is_received(&self, index: usize) -> bool {
-        self.received[index]
+    pub fn is_handled(&self, index: usize) -> bool {
+        self.receipts[index] == Receipt::Handler
     }
 
     /// Returns whether the batch belongs to a producer, and no flush will report it anymore.
@@ -123,10 +133,12 @@ impl FailedBatch {
     }
 
     /// Notes that the application has received the error of a message.
-    pub fn receive(&mut self, index: usize) {
+    pub fn receive(&mut self, index: usize, receipt: Receipt) {
+        let before = self.receipts[index];
+        self.receipts[index] = before.max(receipt);
         let (mut entries, key) =
             (self.producer.client.0.lock(), (self.producer.number, self.batch));
-        if !std::mem::replace(&mut self.received[index], true)
+        if before == Receipt::Missing
             && let Some(entry) = entries.all.get_mut(&key)
         {
             entry.count -= 1;
@@ -150,7 +162,9 @@ fn dropped_batches_and_producers_share_one_entry() {
     for cause in 0..100 {
         let producer = Arc::new(client.add_producer());
         for _ in 0..3 {
-            producer.add_batch(2, &ErrorKind::Invalid.because(cause)).receive(1);
+            producer
+                .add_batch(2, &ErrorKind::Invalid.because(cause))
+                .receive(1, Receipt::Application);
         }
     }
     assert_eq!(client.0.lock().all.len(), 1);

@@ -18,4 +18,4 @@ mod timers;
 pub use delivery::Delivery;
 pub use failures::ClientFailures;
 pub use producer::Producer;
-pub use sends::Sends;
+pub use sends::{Sends, Slice};

@@ -268,10 +268,8 @@ impl Producer {
     }
 
     fn deliver(&self, topic: &Arc<str>, outcome: &Arc<Outcome>, index: usize) -> Delivery {
-        if self.joins_handlers {
-            Sends::track(topic, outcome, index);
-        }
-        Delivery::new(outcome, index)
+        let call = if self.joins_handlers { Sends::track(topic, outcome, index) } else { None };
+        Delivery::new(outcome, index, call)
     }
 
     /// Gives the queue of a record, unless its topic or partition is not known.

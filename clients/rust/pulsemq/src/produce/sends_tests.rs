@@ -138,6 +138,40 @@ async fn only_the_handlers_own_flush_receives_the_error_of_its_send() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_failed_send_is_handled_only_if_the_handler_receives_its_error() {
+    for case in ["awaited", "timed out", "spawned", "spawned early"] {
+        let (broker, group) = FakeGroup::start(1, 1, Default::default()).await;
+        let (output, producer) = producer().await;
+        let handler = |_: Record| {
+            let producer = producer.clone();
+            async move {
+                let delivery = producer.submit(Message::new("t", "v")).await?;
+                match case {
+                    "awaited" => _ = delivery.await,
+                    "timed out" => _ = tokio::time::timeout(SECOND, delivery).await,
+                    _ => _ = tokio::spawn(delivery),
+                }
+                if case == "spawned early" {
+                    sleep(3 * SECOND).await;
+                }
+                Result::<()>::Ok(())
+            }
+        };
+        let respond = async {
+            let send = output.next::<ProduceRequest>().await;
+            sleep(2 * SECOND).await;
+            send.reject(Code::NOT_ALLOWED);
+            sleep(2 * SECOND).await;
+            group.close().await;
+        };
+        let handled = case == "awaited";
+        assert_eq!(tokio::join!(group.handle(handler), respond).0.is_ok(), handled, "{case}");
+        assert_eq!(broker.committed(0), i64::from(handled), "{case}");
+        producer.flush().await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_client_close_waits_for_the_sends_of_a_group_handler() {
     for stored in [true, false] {
         let (broker, group) = FakeGroup::start(1, 1, Default::default()).await;

@@ -93,7 +93,7 @@ impl QueueConsumer {
     }
 
     /// Waits for the next job, or returns `None` once the worker is closed. This method is cancel
-    /// safe.
+    /// safe. To run jobs in parallel, set `concurrency` and spawn a task per job.
     pub async fn recv(&self) -> Option<Result<QueueMessage>> {
         let mut waiter = self.shared.leases.enqueue(); // every tick notifies again
         poll_fn(|cx| self.shared.poll_recv(&mut waiter.ticket, cx)).await

@@ -75,13 +75,16 @@ impl QueueConsumer {
     /// A close that reaches its deadline does the same.
     /// To reject or snooze a job, return a [`JobError`].
     ///
+    /// The broker keeps a job's last error. To include the error's sources, return a `JobError`, a
+    /// `Box<dyn Error>`, an `io::Error` or an `anyhow::Error`.
+    ///
     /// The ack also waits for the sends that the handler has [submitted](crate::Producer::submit),
-    /// while the next job starts. If one fails and nobody has awaited it, the job is retried. This
-    /// doesn't cover a task that the handler spawns.
+    /// while the next job starts. If one fails, the job is retried, unless the handler has received
+    /// the error before it returned. A task that the handler spawns is not part of the call.
     ///
     /// After [`handle_timeout`](crate::QueueOptions::handle_timeout), a job's lease is no longer
     /// extended. When that lease ends, the handler is canceled and its attempt fails. It is not
-    /// canceled if its transaction has already acked the job.
+    /// canceled if its transaction has already acked the job, or while it blocks its thread.
     ///
     /// # Errors
     ///
