@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
-use std::task::Poll;
+use std::task::{Context, Poll};
 
 use tokio::time::Instant;
 
@@ -98,10 +98,15 @@ impl GroupConsumer {
             batch.iter().for_each(|record| cluster.received(record, Some(&group.name)));
             let scopes = Scopes::new(cluster, &batch[0], &group.name);
             let started = catch_panic(|| scopes.call(|| start(batch)));
-            let running = call.run(async move {
-                let work = async { started??.await.map_err(Into::into) };
-                scopes.report(scopes.run(catch_future_panic(work)).await)
-            });
+            let running = async move {
+                // Each async function that owned the handler's future would double its size.
+                let mut work = pin!(async { started??.await.map_err(Into::into) });
+                let poll = |cx: &mut Context<'_>| {
+                    let polled = scopes.call(|| catch_panic(|| work.as_mut().poll(cx)));
+                    polled.unwrap_or_else(|e| Poll::Ready(Err(e))).map(|ended| scopes.report(ended))
+                };
+                call.run(poll_fn(poll)).await;
+            };
             if concurrency == 1 {
                 running.await; // switching tasks would take longer than a quick call
             } else {
@@ -115,14 +120,6 @@ impl GroupConsumer {
 
 fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, PayloadError> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|_| "the handler panicked".into())
-}
-
-async fn catch_future_panic(
-    work: impl Future<Output = Result<(), PayloadError>>,
-) -> Result<(), PayloadError> {
-    let mut work = pin!(work);
-    poll_fn(|cx| catch_panic(|| work.as_mut().poll(cx)).unwrap_or_else(|e| Poll::Ready(Err(e))))
-        .await
 }
 
 /// Chooses the calls of one handler loop. Dropping it cancels those that are running.

@@ -30,7 +30,9 @@ impl CallId {
 #[derive(Default)]
 pub struct Sends {
     call: Option<CallId>,
-    slices: Vec<Slice>,
+    earlier: Vec<Slice>,
+    /// Most calls have only this slice, and then allocate nothing.
+    last: Option<Slice>,
 }
 
 /// Consecutive messages of one batch.
@@ -79,24 +81,28 @@ impl Sends {
         CURRENT.scope(RefCell::default(), async { (work.await, CURRENT.with(RefCell::take)) }).await
     }
 
+    fn slices(&self) -> impl Iterator<Item = &Slice> {
+        self.earlier.iter().chain(&self.last)
+    }
+
     /// Adds a buffered message to the current handler call, if there is one, and returns that call.
     pub(super) fn track(topic: &Arc<str>, outcome: &Arc<Outcome>, index: usize) -> Option<CallId> {
         let track = |sends: &RefCell<Self>| {
-            let Self { call, slices } = &mut *sends.borrow_mut();
+            let Self { call, earlier, last } = &mut *sends.borrow_mut();
             let call = *call.get_or_insert_with(CallId::next);
-            if let Some(last) = slices.last_mut()
+            if let Some(last) = last
                 && Arc::ptr_eq(&last.outcome, outcome)
                 && last.indexes.end == index
             {
                 last.indexes.end += 1;
                 return call;
             }
-            if slices.len() == slices.capacity() {
-                slices.retain(|slice| !slice.has_succeeded());
-                slices.reserve(slices.len()); // keeps the next pass as far away as this one was long
+            if earlier.len() == earlier.capacity() {
+                earlier.retain(|slice| !slice.has_succeeded());
+                earlier.reserve(earlier.len()); // keeps the next pass as far away as this one was long
             }
             let (topic, outcome) = (topic.clone(), outcome.clone());
-            slices.push(Slice { topic, outcome, indexes: index..index + 1 });
+            earlier.extend(last.replace(Slice { topic, outcome, indexes: index..index + 1 }));
             call
         };
         CURRENT.try_with(track).ok()
@@ -111,7 +117,7 @@ impl Sends {
     /// Notes that a flush has returned a producer's failures to the current handler call, if any.
     pub(super) fn receive_reported(producer: &ProducerFailures) {
         _ = CURRENT.try_with(|sends| {
-            for Slice { outcome, indexes, .. } in &sends.borrow().slices {
+            for Slice { outcome, indexes, .. } in sends.borrow().slices() {
                 for Part { range, failed, .. } in outcome.lock().iter_mut() {
                     if let Some(failed) = failed
                         && failed.is_reported_by(producer)
@@ -126,17 +132,17 @@ impl Sends {
 
     /// Returns whether every message is stored, or has an error that the handler has received.
     pub fn have_succeeded(&self) -> bool {
-        self.slices.iter().all(Slice::has_succeeded)
+        self.slices().all(Slice::has_succeeded)
     }
 
     /// Returns the first slice with a message that has no result yet.
     pub fn first_pending(&self) -> Option<&Slice> {
-        self.slices.iter().find(|slice| !slice.has_ended(&slice.outcome.lock()))
+        self.slices().find(|slice| !slice.has_ended(&slice.outcome.lock()))
     }
 
     /// Waits until every message has a result.
     pub async fn ended(&self) {
-        for slice in &self.slices {
+        for slice in self.slices() {
             slice.ended().await;
         }
     }
@@ -144,7 +150,7 @@ impl Sends {
     /// Returns the first error that the handler has not received. A flush then reports none of them.
     pub fn take_failure(&self) -> Option<Error> {
         let mut first = None;
-        for Slice { topic, outcome, indexes } in &self.slices {
+        for Slice { topic, outcome, indexes } in self.slices() {
             for Part { range, first: result, failed } in outcome.lock().iter_mut() {
                 let (Some(failed), Err(e)) = (failed, result) else { continue };
                 for index in indexes.start.max(range.start)..indexes.end.min(range.end) {

@@ -1,5 +1,7 @@
 //! Reading record batches: `docs/protocol/record-batch.md`.
 
+use std::ops::Range;
+
 use bytes::{Buf, Bytes};
 
 use super::{Record, TopicPartition, codec};
@@ -13,6 +15,9 @@ pub const CRC_FROM: usize = 21;
 const MAGIC_AT: usize = 16;
 const LAST_DELTA_AT: usize = 23;
 const APPEND_TIME: u16 = 8;
+
+/// Limits the memory that a malformed header count can reserve.
+const RESERVED_HEADERS_MAX: usize = 64;
 
 /// A batch whose checksum is right.
 pub struct Batch {
@@ -97,8 +102,10 @@ impl Batch {
             value: r.bytes()?,
             headers: Vec::new(),
         };
-        for _ in 0..r.varint()? {
-            record.headers.push((String::from_utf8_lossy(&r.bytes()??).into(), r.bytes()?));
+        let count = usize::try_from(r.varint()?).unwrap_or(0);
+        record.headers.reserve_exact(count.min(RESERVED_HEADERS_MAX));
+        for _ in 0..count {
+            record.headers.push((r.text()?, r.bytes()?));
         }
         (r.at == end).then_some(record)
     }
@@ -134,9 +141,19 @@ impl Cursor {
         None
     }
 
-    fn bytes(&mut self) -> Option<Option<Bytes>> {
+    /// Skips a field that starts with its size, and returns its range unless it is null.
+    fn field(&mut self) -> Option<Option<Range<usize>>> {
         let Ok(size) = usize::try_from(self.varint()?) else { return Some(None) };
         self.at = self.at.checked_add(size).filter(|end| *end <= self.area.len())?;
-        Some(Some(self.area.slice(self.at - size..self.at)))
+        Some(Some(self.at - size..self.at))
+    }
+
+    fn bytes(&mut self) -> Option<Option<Bytes>> {
+        Some(self.field()?.map(|range| self.area.slice(range)))
+    }
+
+    fn text(&mut self) -> Option<String> {
+        let range = self.field()??;
+        Some(String::from_utf8_lossy(&self.area[range]).into())
     }
 }
