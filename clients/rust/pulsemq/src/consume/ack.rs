@@ -204,7 +204,7 @@ impl Reader {
         for id in state.select(|p| !state.calls.has(&p.place.name) && p.open.is_empty()) {
             state.partitions.entry(id).and_modify(Partition::end_deliveries);
         }
-        self.back_off(state);
+        state.redeliveries.note_unfinished();
         state.notify();
         e
     }

@@ -138,6 +138,7 @@ async fn a_loop_that_never_acks_backs_off_until_it_finishes_a_message() {
     let (_broker, group) = FakeGroup::start(1, 3, Default::default()).await;
     let fail_and_read = async |offset| {
         expect_unfinished(group.recv().await.unwrap().unwrap_err(), offset);
+        sleep(SECOND).await;
         let began = tokio::time::Instant::now();
         (recv(&group).await, began.elapsed())
     };

@@ -140,6 +140,7 @@ impl GroupConsumer {
     /// returned. It acks nothing while a [handler](Self::handle) runs, or in a rebalance callback.
     ///
     /// It never acks a [`GroupDelivery`], which may still be in progress. Call its `ack` first.
+    /// After a failure in a loop over `recv`, don't commit. A close stores the acks.
     ///
     /// # Errors
     ///

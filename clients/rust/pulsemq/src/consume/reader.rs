@@ -141,7 +141,7 @@ impl Reader {
             return Some(Err(e));
         }
         let session_has_ended = state.session_ends.is_some() && now > state.session_ends;
-        if session_has_ended || state.redeliveries.is_paused() {
+        if session_has_ended || self.backs_off(&mut state.redeliveries) {
             return None;
         }
         let item = state.take(self.0.options.fetch_bytes as usize);
