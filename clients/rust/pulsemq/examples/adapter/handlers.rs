@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use pulsemq::*;
 
@@ -29,21 +30,28 @@ struct Forward {
     producer: Producer,
     topic: String,
     observe: bool,
+    give_up_after: Duration,
+    /// The group in which the handler acks its own messages.
+    acks_in: Option<Reader>,
 }
 
 impl Forward {
     fn new(f: &Fields) -> Option<Self> {
         let Object::Producer(producer, _) = &*find(&f.get::<String>("via")?) else { return None };
         let (topic, observe) = (f.text("to").into(), f.get("observe") == Some(true));
-        Some(Self { producer: producer.clone(), topic, observe })
+        let give_up_after = f.time("give_up_after").unwrap_or(Duration::MAX);
+        Some(Self { producer: producer.clone(), topic, observe, give_up_after, acks_in: None })
     }
 
     async fn send(self, records: Vec<Record>) -> Result<()> {
         for record in records {
-            let value = record.value.unwrap_or_default();
+            let value = record.value.clone().unwrap_or_default();
             let delivery = self.producer.submit(Message::new(&self.topic, &value)).await?;
             if self.observe {
-                _ = delivery.await;
+                _ = tokio::time::timeout(self.give_up_after, delivery).await;
+            }
+            if let Some(group) = &self.acks_in {
+                group.ack(&record);
             }
         }
         Ok(())
@@ -51,8 +59,9 @@ impl Forward {
 }
 
 pub fn start_group(name: &str, group: Arc<GroupConsumer>, f: &Fields) {
-    let (forward, batches) =
-        (Forward::new(f).expect("via is a producer"), f.text("batches") == "true");
+    let acks_in = (f.get("ack") == Some(true)).then(|| Reader::clone(&group));
+    let forward = Forward { acks_in, ..Forward::new(f).expect("via is a producer") };
+    let batches = f.text("batches") == "true";
     run(name, async move {
         if batches {
             group.handle_batches(500, |batch| forward.clone().send(batch)).await

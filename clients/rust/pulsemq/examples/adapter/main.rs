@@ -213,6 +213,7 @@ async fn call(name: &str, verb: &str, f: &Fields) -> Result<String> {
             group.commit().await?
         }
         (Object::Group(.., reads), "ack") => reads.ack_held(f),
+        (Object::Group(group, _, reads), "leave") => reads.leave(group).await?,
         (Object::Group(group, ..), "handle") => handlers::start_group(name, group.clone(), f),
         (Object::Group(_, told, _), "assignment") => {
             let [assigned, revoked, lost] = *told.lock().unwrap();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use pulsemq::{Reader, Record, Result};
+use pulsemq::{GroupConsumer, Reader, Record, Result};
 
 use crate::fields::Fields;
 
@@ -18,6 +18,8 @@ pub struct Reads {
 #[derive(Default)]
 struct Records {
     last: Option<Record>,
+    /// The partition and offset of the last read, if its message is held and has no ack.
+    open: Option<(u32, i64)>,
     /// The messages that the adapter acks by itself.
     returned: Vec<Record>,
     held: BTreeMap<(u32, i64), Record>,
@@ -44,7 +46,9 @@ impl Reads {
             let (topic, headers) = (record.topic.clone(), Vec::new());
             let record = Record { topic, key: None, value: None, headers, ..*record };
             records.last = Some(record.clone());
-            if f.get("hold") == Some(true) {
+            let hold = f.get("hold") == Some(true);
+            records.open = hold.then_some((record.partition, record.offset));
+            if hold {
                 records.held.insert((record.partition, record.offset), record);
             } else {
                 records.returned.push(record);
@@ -58,12 +62,26 @@ impl Reads {
     }
 
     pub fn ack_held(&self, f: &Fields) {
-        let records = self.records.lock().unwrap();
-        let find = |offset: &str| &records.held[&(f.number("partition"), offset.parse().unwrap())];
-        match f.text("offsets").split(',').map(find).collect::<Vec<_>>()[..] {
-            [record] => self.reader.ack(record),
-            ref several => self.reader.ack_batch(several.iter().copied()),
+        let Records { held, open, .. } = &mut *self.records.lock().unwrap();
+        let key = |offset: &str| (f.number("partition"), offset.parse().unwrap());
+        let keys: Vec<_> = f.text("offsets").split(',').map(key).collect();
+        open.take_if(|open| keys.contains(open));
+        match keys[..] {
+            [key] => self.reader.ack(&held[&key]),
+            _ => self.reader.ack_batch(keys.iter().map(|key| &held[key])),
         }
+    }
+
+    /// Exits a loop at the open message. The adapter's reads call `recv`, which is not a loop, so a
+    /// loop first reads that message again.
+    pub async fn leave(&self, group: &GroupConsumer) -> Result<()> {
+        let Records { open, last, .. } = std::mem::take(&mut *self.records.lock().unwrap());
+        if let Some(Record { topic, partition, offset, .. }) = open.and(last) {
+            group.seek(&topic, partition, offset)?;
+            let mut records = group.records();
+            drop(records.recv().await.transpose()?);
+        }
+        Ok(())
     }
 
     /// Returns the message that a transaction acks, which the adapter then doesn't ack.
