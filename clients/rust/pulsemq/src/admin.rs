@@ -308,15 +308,15 @@ impl Admin {
     }
 
     pub(crate) async fn all_topics(&self, listing: Listing) -> Result<Vec<MetadataTopic>> {
-        Ok(self.list_topics(listing, false).await?.topics)
+        Ok(self.list_topics(listing).await?.topics)
     }
 
-    async fn list_topics(&self, listing: Listing, doubtful: bool) -> Result<TopicList> {
+    async fn list_topics(&self, listing: Listing) -> Result<TopicList> {
         let mut list = TopicList { epoch: u64::MAX, topics: Vec::new() };
         let complete = listing == Listing::Complete;
         let mut request = MetadataRequest { complete, ..Default::default() };
         loop {
-            let page = retry(self.limit(), || self.0.ask_metadata(&request, doubtful)).await?;
+            let page = retry(self.limit(), || self.0.metadata(&request)).await?;
             list.epoch = list.epoch.min(page.metadata_epoch);
             list.topics.extend(page.topics);
             request.cursor = page.cursor;
@@ -334,7 +334,7 @@ impl Admin {
         newest: &NewestTopics,
     ) -> Result<Arc<TopicList>> {
         let known = newest.lock().clone();
-        let listed = Arc::new(self.list_topics(listing, known.is_some()).await?);
+        let listed = Arc::new(self.list_topics(listing).await?);
         let list = known.filter(|known| known.epoch > listed.epoch).unwrap_or(listed);
         *newest.lock() = Some(list.clone());
         Ok(list)
@@ -364,9 +364,7 @@ impl Admin {
 
     /// Lists all groups.
     pub async fn groups(&self) -> Result<Vec<ListedGroup>> {
-        let attempt =
-            || async { self.list_groups().await.inspect_err(|_| self.0.suspect(Cluster::GROUPS)) };
-        retry(self.limit(), attempt).await
+        retry(self.limit(), || self.list_groups()).await
     }
 
     async fn list_groups(&self) -> Result<Vec<ListedGroup>> {

@@ -8,11 +8,11 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::address::{Address, parse_address};
 use super::dialer::Dialer;
-use super::silence::Silence;
+use super::leader_watch::Watches;
 use super::{Connection, Role, TriedLeader};
 use crate::error::{check, exactly};
 use crate::lifetime::{Lifetime, OnShutdown};
@@ -20,7 +20,7 @@ use crate::produce::ClientFailures;
 use crate::protocol::{self, *};
 use crate::records::partition_for;
 use crate::transaction::Names;
-use crate::waiting::{Task, Watched, random, unix_millis};
+use crate::waiting::{Task, Watched, unix_millis};
 use crate::{ConnectOptions, Error, ErrorKind, Record, Result, Start, TopicPartition};
 
 /// How long metadata may lag behind a known move. After that, a lower epoch is believed.
@@ -55,7 +55,7 @@ pub struct Topic {
     pub partitions: Vec<MetadataPartition>,
     received: Instant,
     asked: Option<Instant>, // none when it is in doubt
-    failing: bool,          // a leader of it has failed since
+    epoch: u64,             // of the metadata that it was read from
 }
 
 impl Topic {
@@ -94,10 +94,10 @@ pub struct Cluster {
     pub names: Names,
     pub failures: ClientFailures,
     pub(super) dialer: Arc<Dialer>,
-    pub(super) silence: Watched<Silence>,
+    pub(super) watches: Watched<Watches>,
     /// Notified when a partition gets a newer leader.
     pub moved: Notify,
-    this: Weak<Self>,
+    pub(super) this: Weak<Self>,
     seeds: Vec<Address>,
     state: Watched<State>,
     looking_up: tokio::sync::Mutex<()>,
@@ -112,7 +112,7 @@ impl Drop for Cluster {
 impl Cluster {
     pub fn new(seeds: Vec<Address>, options: ConnectOptions) -> Arc<Self> {
         let (runtime, dialer) = (Handle::current(), Dialer::new(options));
-        let (lifetime, names, silence, moved, state, looking_up) = Default::default();
+        let (lifetime, names, watches, moved, state, looking_up) = Default::default();
         let made = Arc::new_cyclic(|this| Self {
             runtime,
             lifetime,
@@ -120,17 +120,17 @@ impl Cluster {
             names,
             failures: ClientFailures::default(),
             dialer,
-            silence,
+            watches,
             moved,
             this: this.clone(),
             seeds,
             state,
             looking_up,
         });
-        let (weak, dialer) = (Arc::downgrade(&made), made.dialer.clone());
-        let shutdown = OnShutdown::new(move |e| dialer.close(e));
+        let (dialer, orphan) = (made.dialer.clone(), made.dialer.clone());
+        let shutdown = OnShutdown::new(move |e| orphan.close(e));
         made.runtime.spawn(async move {
-            super::failover::watch(weak).await;
+            dialer.until_closed().await;
             shutdown.disarm();
         });
         made
@@ -179,9 +179,12 @@ impl Cluster {
         }
     }
 
-    /// Gives a connection to the broker that answers first. A stopping broker is the last resort.
+    /// Returns a connection to any broker. It prefers one that a watch has found responsive and up to
+    /// date. A stopping broker is the last resort.
     pub async fn any(&self, role: Role) -> Result<Arc<Connection>> {
-        if let Some(live) = self.usable(role).into_iter().next() {
+        let watched = self.watched().filter(|_| role == Role::Produce);
+        let open = || self.dialer.connections(Some(role)).into_iter().find(|c| !c.is_stopping());
+        if let Some(live) = watched.or_else(open) {
             return Ok(live);
         }
         let all: HashSet<_> =
@@ -197,24 +200,6 @@ impl Cluster {
             }
         }
         stopping.ok_or_else(|| ErrorKind::Unreachable.because(reasons.join("; ")))
-    }
-
-    pub(super) fn serving(&self, role: Role) -> impl Iterator<Item = Arc<Connection>> + use<> {
-        self.dialer.connections(Some(role)).into_iter().filter(|live| !live.is_stopping())
-    }
-
-    /// Returns the serving connections. Those to silent brokers count only if there is no other.
-    fn usable(&self, role: Role) -> Vec<Arc<Connection>> {
-        let open = self.dialer.connections(None);
-        let is_silent = |node| self.silence.lock().is_silent(node, &open);
-        let (silent, responsive): (Vec<_>, Vec<_>) =
-            self.serving(role).partition(|live| is_silent(live.hello().node_id));
-        if responsive.is_empty() { silent } else { responsive }
-    }
-
-    pub(super) fn is_silent(&self, node: u32) -> bool {
-        let open = self.dialer.connections(None);
-        self.silence.lock().is_silent(node, &open)
     }
 
     pub async fn node(&self, role: Role, node: u32) -> Result<Arc<Connection>> {
@@ -255,64 +240,24 @@ impl Cluster {
     }
 
     pub async fn metadata(&self, request: &MetadataRequest) -> Result<MetadataResponse> {
-        let failing = request.names.iter().any(|name| self.known(name).is_some_and(|t| t.failing));
-        self.ask_metadata(request, failing).await
-    }
-
-    /// Asks a broker for metadata. Set `doubtful` if the last response may have been stale.
-    pub async fn ask_metadata(
-        &self,
-        request: &MetadataRequest,
-        doubtful: bool,
-    ) -> Result<MetadataResponse> {
         let mut live = self.any(Role::Produce).await?;
-        if doubtful {
-            live = self.second_opinion().unwrap_or(live);
-        }
-        // The first request stays in flight, because the broker or the link may only be slow.
-        let mut answer = tokio::select! {
-            biased;
-            answer = live.ask(request) => answer,
-            Ok(answer) = self.ask_another_if_silent(live.hello().node_id, request) => Ok(answer),
-        };
+        let mut answer = live.ask(request).await;
         if answer.is_err() && live.is_stopping() {
             live = self.any(Role::Produce).await?;
             answer = live.ask(request).await;
         }
         let answer = answer?;
-        let mut state = self.state.lock();
-        state.limits = live.hello().limits.clone();
-        state.brokers.extend(answer.brokers.iter().map(|b| (b.node_id, (b.host.clone(), b.port))));
-        let several = state.brokers.len() > 1;
-        self.silence.lock().learn(if several { answer.failure_timeout_ms } else { 0 });
+        self.state.lock().limits = live.hello().limits.clone();
+        self.store_brokers(&answer.brokers);
+        if answer.brokers.len() > 1 {
+            self.start_watches();
+        }
         Ok(answer)
     }
 
-    /// Waits until a broker is silent, and then sends its lookup to one that is not.
-    async fn ask_another_if_silent(
-        &self,
-        node: u32,
-        request: &MetadataRequest,
-    ) -> Result<MetadataResponse> {
-        loop {
-            let tick = self.silence.lock().tick();
-            sleep(tick).await;
-            if self.is_silent(node)
-                && let Some(other) = self.second_opinion()
-                && !self.is_silent(other.hello().node_id)
-            {
-                return other.ask(request).await;
-            }
-        }
-    }
-
-    /// A broker that is cut off from the others would name a deposed leader for ever. So all are
-    /// connected to in the background, and one of those that have answered is drawn.
-    fn second_opinion(&self) -> Option<Arc<Connection>> {
-        for address in self.state.lock().brokers.values() {
-            self.runtime.spawn(self.dialer.clone().connect(Role::Produce, address.clone()));
-        }
-        self.usable(Role::Produce).into_iter().min_by_key(|_| random())
+    pub(super) fn store_brokers(&self, brokers: &[MetadataBroker]) {
+        let addresses = brokers.iter().map(|b| (b.node_id, (b.host.clone(), b.port)));
+        self.state.lock().brokers.extend(addresses);
     }
 
     pub fn known(&self, name: &str) -> Option<Arc<Topic>> {
@@ -337,13 +282,6 @@ impl Cluster {
         }
     }
 
-    /// Marks a topic's metadata as stale because one of its leaders has failed.
-    pub fn suspect(&self, name: &str) {
-        if let Some(topic) = self.state.lock().topics.get_mut(name).map(Arc::make_mut) {
-            (topic.asked, topic.failing) = (None, true);
-        }
-    }
-
     /// Asks a broker for a topic, unless it is known and not old.
     pub async fn topic(&self, name: &str) -> Result<Arc<Topic>> {
         let fresh = || self.known(name).filter(|topic| self.is_fresh(topic));
@@ -356,12 +294,31 @@ impl Cluster {
         }
         let (selection, names) = (TopicSelection::NAMES, vec![name.into()]);
         let request = MetadataRequest { selection, names, ..Default::default() };
-        let [found] = exactly(self.metadata(&request).await?.topics)?;
+        let response = self.metadata(&request).await?;
+        let [found] = exactly(response.topics)?;
         check(&found.error).inspect_err(|_| _ = self.state.lock().topics.remove(name))?;
-        Ok(self.store(found))
+        Ok(self.store(found, response.metadata_epoch))
     }
 
-    pub(super) fn store(&self, found: MetadataTopic) -> Arc<Topic> {
+    /// Returns the IDs of the cached topics that were read before a metadata epoch.
+    pub(super) fn topics_before(&self, epoch: u64) -> Vec<[u8; 16]> {
+        self.state.lock().topics.values().filter(|t| t.epoch < epoch).map(|t| t.id).collect()
+    }
+
+    /// Updates a cached topic that was read by its ID. A deleted one is removed, because its old
+    /// leader would otherwise still count as a leader.
+    pub(super) fn refresh(&self, found: MetadataTopic, epoch: u64) {
+        let is_older = |known: &Topic| known.id == found.topic_id && known.epoch < epoch;
+        match check(&found.error) {
+            Ok(()) if self.known(&found.name).is_some_and(|known| is_older(&known)) => {
+                self.store(found, epoch);
+            }
+            Err(e) if !e.retriable() => self.state.lock().topics.retain(|_, t| !is_older(t)),
+            _ => {}
+        }
+    }
+
+    fn store(&self, found: MetadataTopic, epoch: u64) -> Arc<Topic> {
         let MetadataTopic { name, topic_id: id, mut partitions, .. } = found;
         let mut state = self.state.lock();
         let just_moved = state.moved_at.is_some_and(|at| at.elapsed() < METADATA_LAG_MAX);
@@ -370,38 +327,35 @@ impl Cluster {
                 if new.leader_epoch < old.leader_epoch && just_moved {
                     new.clone_from(old);
                 } else if new.leader_epoch > old.leader_epoch {
-                    self.announce_leader(&mut state, old.leader, new.leader);
+                    self.announce_leader(&mut state, new.leader);
                 }
             }
         }
         let (received, asked) = (Instant::now(), Some(Instant::now()));
-        let topic =
-            Arc::new(Topic { name: name.into(), id, partitions, received, asked, failing: false });
+        let topic = Arc::new(Topic { name: name.into(), id, partitions, received, asked, epoch });
         state.topics.insert(topic.name.clone(), topic.clone());
+        self.watches.update(|watches| watches.read_at = watches.read_at.min(epoch));
         topic
     }
 
     /// Ends the backoffs that would delay requests to a new leader.
-    fn announce_leader(&self, state: &mut State, previous: u32, node: u32) {
+    fn announce_leader(&self, state: &mut State, node: u32) {
         state.moved_at = Some(Instant::now());
-        if previous != node {
-            self.silence.lock().demote(previous);
-        }
         if let Some(address) = state.brokers.get(&node) {
             self.dialer.end_backoff(address);
         }
         self.moved.notify_waiters();
     }
 
-    pub fn nodes(&self) -> Vec<u32> {
-        self.state.lock().brokers.keys().copied().collect()
+    pub(super) fn brokers(&self) -> HashMap<u32, Address> {
+        self.state.lock().brokers.clone()
     }
 
-    /// The known topics of which a broker leads a partition.
-    pub(super) fn led_by(&self, node: u32) -> Vec<String> {
+    /// Returns whether a broker leads a cached partition that has at least this many replicas.
+    pub(super) fn leads(&self, node: u32, replicas_min: usize) -> bool {
         let state = self.state.lock();
-        let led = state.topics.values().filter(|t| t.partitions.iter().any(|p| p.leader == node));
-        led.map(|topic| topic.name.to_string()).collect()
+        let mut partitions = state.topics.values().flat_map(|topic| &topic.partitions);
+        partitions.any(|p| p.leader == node && p.replicas.len() >= replicas_min)
     }
 
     /// Does something with a partition's leader, once, and learns from what fails.
@@ -476,11 +430,7 @@ impl Cluster {
         } else if e.retriable() && e.code() != Code::OVERLOADED {
             e.redirected = self.knows_newer_leader(place, epoch);
             if !e.redirected {
-                self.suspect(&place.name.topic);
-                let lost = matches!(e.kind(), ErrorKind::Disconnected | ErrorKind::Unreachable);
-                if lost || e.code() == Code::NOT_LEADER {
-                    self.suspect_leader(place);
-                }
+                self.doubt(&place.name.topic);
                 let cluster = AssertUnwindSafe(self.this.clone());
                 e.tried = Some(Arc::new(TriedLeader { cluster, place: place.clone(), epoch }));
             }
@@ -488,21 +438,14 @@ impl Cluster {
         e
     }
 
-    fn suspect_leader(&self, place: &Place) -> Option<()> {
-        let leader = self.known(&place.name.topic)?.partition(place.name.partition).ok()?.leader;
-        self.silence.lock().suspect(leader);
-        Some(())
-    }
-
     fn follow(&self, place: &Place, hint: &LeaderHint) -> Option<()> {
         let mut state = self.state.lock();
         let topic = state.topics.get_mut(&place.name.topic).filter(|t| t.id == place.topic_id)?;
         let known = Arc::make_mut(topic).partitions.get_mut(place.name.partition as usize);
         let known = known.filter(|p| hint.node_id != 0 && hint.leader_epoch > p.leader_epoch)?;
-        let previous = known.leader;
         (known.leader, known.leader_epoch) = (hint.node_id, hint.leader_epoch);
         state.brokers.extend(parse_address(&hint.address).map(|address| (hint.node_id, address)));
-        self.announce_leader(&mut state, previous, hint.node_id);
+        self.announce_leader(&mut state, hint.node_id);
         Some(())
     }
 

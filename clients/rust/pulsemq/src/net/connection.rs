@@ -4,7 +4,6 @@ use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
 use std::marker::PhantomData;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -31,6 +30,10 @@ const WRITE_BYTES: usize = 64 << 10; // smaller frames share a system call
 /// would never time out on a busy connection.
 const AHEAD_BYTES_MAX: u64 = 64 << 20;
 
+/// A broker that is no longer needed has this many steps to show that it is alive.
+const PING_STEPS: u32 = 6;
+const PING_STEP: Duration = Duration::from_millis(250);
+
 const ENDS_CONNECTION: [Code; 7] = [
     Code::FRAME_TOO_LARGE,
     Code::HANDSHAKE_REQUIRED,
@@ -51,6 +54,8 @@ struct Call {
     timeout: Duration,
     waited: Duration,   // since it was sent, or since a transfer last made progress
     traffic_start: u64, // the connection's traffic when it was sent
+    /// A watch leaves the window when it is sent, or it would delay a batch that needs all of it.
+    is_watch: bool,
 }
 
 #[derive(Default)]
@@ -62,6 +67,8 @@ struct State {
     listeners: HashMap<u64, Listener>,
     window: CreditPush,
     unanswered_bytes: u64,
+    unanswered_requests: u32,
+    reads: u64,
     silence: Duration,
     downloading: bool, // bytes of a frame have arrived, and the rest has not
     uploading: bool,   // a CREDIT has arrived: that is how a broker reports a slow upload
@@ -75,8 +82,6 @@ struct State {
 pub struct Connection {
     state: Watched<State>,
     writable: Notify,
-    pub(super) silent_ticks: AtomicU32, // counted by failover
-    pub(super) heard: AtomicBool,       // data has arrived since the last tick of `Silence`
     hello: OnceLock<HelloResponse>,
     request_timeout: Duration,
 }
@@ -196,6 +201,21 @@ impl Connection {
 
     /// Asks what the broker may take so long with, on top of the request timeout.
     pub fn long_poll<R: Request>(&self, request: &R, wait: Duration) -> Answer<R::Response> {
+        self.call(request, wait, false)
+    }
+
+    /// Asks for a response once a leader has changed after a metadata epoch, or immediately for 0.
+    pub(super) fn watch_leaders(
+        &self,
+        watch_epoch: u64,
+        wait: Duration,
+    ) -> Answer<MetadataResponse> {
+        let request =
+            MetadataRequest { selection: TopicSelection::IDS, watch_epoch, ..Default::default() };
+        self.call(&request, wait, watch_epoch != 0)
+    }
+
+    fn call<R: Request>(&self, request: &R, wait: Duration, is_watch: bool) -> Answer<R::Response> {
         let (answer, frames) = oneshot::channel();
         let id = self.next_id();
         let frame = encode(id, request);
@@ -211,7 +231,8 @@ impl Connection {
             _ = answer.send(Err(ErrorKind::Refused(code).because(text)));
         } else {
             let (timeout, waited) = (self.request_timeout.saturating_add(wait), Duration::ZERO);
-            let call = Call { answer, frames: vec![], size, timeout, waited, traffic_start: 0 };
+            let call =
+                Call { answer, frames: vec![], size, timeout, waited, traffic_start: 0, is_watch };
             state.backlog.push_back((id, frame, call));
             self.admit(&mut state);
         }
@@ -246,13 +267,16 @@ impl Connection {
     fn admit(&self, s: &mut State) {
         while let Some((id, frame, mut call)) = s.backlog.pop_front() {
             let full = s.unanswered_bytes + call.size > s.window.window_bytes
-                || s.calls.len() >= s.window.window_requests as usize;
+                || s.unanswered_requests >= s.window.window_requests;
             // A request alone may be larger than the window.
-            if full && !s.calls.is_empty() {
+            if full && s.unanswered_requests > 0 {
                 s.backlog.push_front((id, frame, call));
                 break;
             }
-            s.unanswered_bytes += call.size;
+            if !call.is_watch {
+                s.unanswered_bytes += call.size;
+                s.unanswered_requests += 1;
+            }
             call.traffic_start = s.traffic;
             s.calls.insert(id, call);
             s.outgoing.push(frame);
@@ -297,8 +321,7 @@ impl Connection {
             }
             let mut state = self.state.lock();
             (state.silence, state.downloading) = (Duration::ZERO, true);
-            self.silent_ticks.store(0, Ordering::Relaxed);
-            self.heard.store(true, Ordering::Relaxed);
+            state.reads += 1;
         }
     }
 
@@ -320,7 +343,9 @@ impl Connection {
             }
             (ERROR, true) => {
                 let refusal = Error::from(decode::<Failure>(payload)?);
-                state.stopping |= refusal.code() == Code::SHUTTING_DOWN;
+                // A node also rejects watches while its metadata may be outdated.
+                let is_watch = state.calls.get(&id).is_some_and(|call| call.is_watch);
+                state.stopping |= refusal.code() == Code::SHUTTING_DOWN && !is_watch;
                 if id == 0 || ENDS_CONNECTION.contains(&refusal.code()) {
                     return Err(refusal);
                 }
@@ -362,10 +387,23 @@ impl Connection {
         }
     }
 
-    /// Whether no request or subscription is waiting for the broker.
-    pub(super) fn is_idle(&self) -> bool {
-        let state = self.state.lock();
-        state.calls.is_empty() && state.listeners.is_empty()
+    /// Ends the connection to a silent broker.
+    pub(super) fn give_up(&self) {
+        let node = self.hello().node_id;
+        self.end(disconnected(format!("node {node} stopped responding")));
+    }
+
+    /// Sends a PING, and gives up if nothing arrives. It counts steps, as the keepalive does.
+    pub(super) async fn give_up_unless_heard(self: Arc<Self>) {
+        let before = self.state.lock().reads;
+        self.tell(&PingRequest::default());
+        for _ in 0..PING_STEPS {
+            tokio::time::sleep(PING_STEP).await;
+            if self.state.lock().reads != before {
+                return;
+            }
+        }
+        self.give_up();
     }
 
     pub fn is_open(&self) -> bool {
@@ -409,7 +447,10 @@ impl State {
 
     fn finish(&mut self, id: u64, refusal: Option<Error>) {
         if let Some(call) = self.calls.remove(&id) {
-            self.unanswered_bytes -= call.size;
+            if !call.is_watch {
+                self.unanswered_bytes -= call.size;
+                self.unanswered_requests -= 1;
+            }
             self.traffic += call.size;
             _ = call.answer.send(refusal.map_or(Ok(call.frames), Err));
         }

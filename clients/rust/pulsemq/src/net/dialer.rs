@@ -23,6 +23,13 @@ pub enum Role {
     Coordinate,
 }
 
+/// The reason for a connection attempt.
+#[derive(Clone, Copy)]
+enum Purpose {
+    Request,
+    Watch,
+}
+
 struct Link {
     outcome: Option<Result<Arc<Connection>>>, // of the last attempt; none while that goes on
     down: bool,                               // the last finished attempt failed
@@ -78,6 +85,24 @@ impl Dialer {
 
     /// Gives the connection. After a failure, and until its back-off is over, it gives that.
     pub async fn connect(self: Arc<Self>, role: Role, address: Address) -> Result<Arc<Connection>> {
+        self.connect_for(Purpose::Request, role, address).await
+    }
+
+    /// Connects for a leader watch, unless a broker has rejected the password.
+    pub async fn connect_for_watch(self: Arc<Self>, address: Address) -> Option<Arc<Connection>> {
+        #[cfg(feature = "security")]
+        if self.state.lock().rejections.any() {
+            return None;
+        }
+        self.connect_for(Purpose::Watch, Role::Produce, address).await.ok()
+    }
+
+    async fn connect_for(
+        self: Arc<Self>,
+        purpose: Purpose,
+        role: Role,
+        address: Address,
+    ) -> Result<Arc<Connection>> {
         #[cfg(feature = "security")]
         super::login::protect_token(&self.options, &address.0)?;
         let key = (role, address);
@@ -101,7 +126,7 @@ impl Dialer {
                 };
                 state.links.entry(key.clone()).or_insert(new).outcome = None;
                 // The caller's runtime may end before the client's.
-                self.runtime.spawn(self.clone().attempt(key.clone()));
+                self.runtime.spawn(self.clone().attempt(purpose, key.clone()));
             }
         }
         self.state
@@ -136,7 +161,8 @@ impl Dialer {
         self.state.lock().links.get(&(role, address)).is_some_and(|link| link.down)
     }
 
-    async fn attempt(self: Arc<Self>, key: (Role, Address)) {
+    #[cfg_attr(not(feature = "security"), expect(unused_variables))]
+    async fn attempt(self: Arc<Self>, purpose: Purpose, key: (Role, Address)) {
         let ((host, port), mut opened) = (&key.1, None);
         let deadline = sleep(self.options.connect_timeout).deadline();
         let work = async {
@@ -147,7 +173,10 @@ impl Dialer {
                 && !live.hello().mechanisms.is_empty()
             {
                 let outcome = login.present(&live, deadline, self.options.request_timeout).await;
-                self.state.lock().rejections.note(login, outcome)?;
+                match purpose {
+                    Purpose::Request => self.state.lock().rejections.note(login, outcome)?,
+                    Purpose::Watch => self.state.lock().rejections.note_watch(login, outcome)?,
+                }
             }
             Ok::<_, Error>(live)
         };
@@ -212,6 +241,10 @@ impl Dialer {
 
     pub fn closed(&self) -> Option<Error> {
         self.state.lock().closed.clone()
+    }
+
+    pub async fn until_closed(&self) {
+        self.state.until(|state| state.closed.is_some()).await;
     }
 
     pub fn close(&self, why: Error) {

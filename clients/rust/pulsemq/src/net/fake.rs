@@ -1,6 +1,6 @@
 //! An in-memory cluster of three nodes, for tests on tokio's paused clock.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,6 +36,11 @@ impl Call {
         _ = self.output.send(encode(self.id, response));
     }
 
+    /// Sends a message that belongs to no request.
+    pub fn push(&self, message: &impl Message) {
+        _ = self.output.send(encode(0, message));
+    }
+
     pub fn reject(&self, code: Code) {
         self.fail(&Failure { code, ..Default::default() });
     }
@@ -53,7 +58,7 @@ pub struct State {
     pub topic_error: Failure,
     /// The nodes that refuse connections, and reject requests with SHUTTING_DOWN.
     pub down: Vec<u32>,
-    /// The nodes that never respond.
+    /// The nodes that never respond. The others report them to watches.
     pub silent: Vec<u32>,
     /// The ports that lead to another node.
     pub routes: HashMap<u32, u32>,
@@ -61,11 +66,21 @@ pub struct State {
     pub release: String,
     /// The requests that the test has not taken yet.
     pub calls: Vec<Call>,
-    /// The failure timeout that METADATA reports.
-    pub failure_timeout_ms: u32,
-    /// The number of PINGs that got a response.
-    pub pings: usize,
+    /// The authentication mechanisms that HELLO reports.
+    pub mechanisms: Vec<String>,
+    /// Whether the nodes treat a watch as any METADATA request, as release 0.9 does.
+    pub ignores_watches: bool,
+    /// The number of watches that have arrived.
+    pub watches: usize,
+    /// The topics that were looked up. They all have the same ID.
+    names: BTreeSet<String>,
     sessions: Vec<(u32, Task)>,
+}
+
+impl State {
+    fn metadata_epoch(&self) -> u64 {
+        self.partitions.iter().map(|p| p.leader_epoch.max(0) as u64).sum()
+    }
 }
 
 /// A node's port is its ID.
@@ -127,13 +142,21 @@ impl Fake {
     async fn serve(&self, node: u32, stream: DuplexStream) -> io::Result<()> {
         let (mut reader, mut writer) = io::split(stream);
         let (output, mut frames) = mpsc::unbounded_channel();
+        let (watches, mut waiting) = mpsc::unbounded_channel();
         let read = async {
             loop {
                 let mut frame = vec![0; reader.read_u32().await? as usize];
                 reader.read_exact(&mut frame).await?;
                 let mut payload = Bytes::from(frame).split_off(1);
                 let (command, id) = (payload.get_u8(), payload.get_u64());
-                self.receive(Call { node, command, id, payload, output: output.clone() });
+                let call = Call { node, command, id, payload, output: output.clone() };
+                if call.is::<MetadataRequest>()
+                    && call.request::<MetadataRequest>().watch_epoch != 0
+                {
+                    _ = watches.send(call);
+                } else {
+                    self.receive(call);
+                }
             }
         };
         let write = async {
@@ -142,19 +165,30 @@ impl Fake {
             }
             Ok(())
         };
-        tokio::select! { end = read => end, end = write => end }
+        let watch = async {
+            while let Some(call) = waiting.recv().await {
+                self.wait_for_news(call.request::<MetadataRequest>().watch_epoch).await;
+                self.receive(call);
+            }
+            Ok(())
+        };
+        tokio::select! { end = read => end, end = write => end, end = watch => end }
+    }
+
+    /// Waits as a watch does. A change ends the wait early only if it is made with `update`.
+    async fn wait_for_news(&self, epoch: u64) {
+        self.0.lock().watches += 1;
+        let news = self.0.until(|state| state.ignores_watches || state.metadata_epoch() > epoch);
+        _ = tokio::time::timeout(Duration::from_secs(1), news).await;
     }
 
     fn receive(&self, call: Call) {
         match call.command {
             _ if self.0.lock().silent.contains(&call.node) => {}
             _ if self.0.lock().down.contains(&call.node) => call.reject(Code::SHUTTING_DOWN),
-            HelloRequest::COMMAND => call.respond(&hello(call.node, self.0.lock().release.clone())),
+            HelloRequest::COMMAND => call.respond(&hello(call.node, &self.0.lock())),
             MetadataRequest::COMMAND => call.respond(&self.metadata(call.request())),
-            PingRequest::COMMAND => {
-                self.0.lock().pings += 1;
-                call.respond(&PingResponse::default())
-            }
+            PingRequest::COMMAND => call.respond(&PingResponse::default()),
             InitProducerRequest::COMMAND => call.respond(&InitProducerResponse::default()),
             ListOffsetsRequest::COMMAND => call.respond(&ListOffsetsResponse {
                 items: vec![Default::default(); 2],
@@ -171,7 +205,14 @@ impl Fake {
             port,
             ..Default::default()
         };
-        let state = self.0.lock();
+        let mut state = self.0.lock();
+        state.names.extend(request.names.iter().cloned());
+        let names = if request.ids.is_empty() {
+            request.names
+        } else {
+            state.names.iter().cloned().collect()
+        };
+        let is_watch = request.watch_epoch != 0 && !state.ignores_watches;
         let topic = |name| MetadataTopic {
             name,
             error: state.topic_error.clone(),
@@ -179,10 +220,10 @@ impl Fake {
             ..Default::default()
         };
         MetadataResponse {
-            metadata_epoch: state.partitions.iter().map(|p| p.leader_epoch.max(0) as u64).sum(),
-            failure_timeout_ms: state.failure_timeout_ms,
+            metadata_epoch: state.metadata_epoch(),
+            silent_nodes: if is_watch { state.silent.clone() } else { Vec::new() },
             brokers: (1..=3).map(broker).collect(),
-            topics: request.names.into_iter().map(topic).collect(),
+            topics: names.into_iter().map(topic).collect(),
             ..Default::default()
         }
     }
@@ -196,11 +237,12 @@ pub fn batch(offset: i64, message: &crate::Message<'_>) -> Bytes {
     [&offset.to_be_bytes(), &built[8..]].concat().into()
 }
 
-fn hello(node_id: u32, broker_version: String) -> HelloResponse {
+fn hello(node_id: u32, state: &State) -> HelloResponse {
     HelloResponse {
         magic: MAGIC,
         node_id,
-        broker_version,
+        broker_version: state.release.clone(),
+        mechanisms: state.mechanisms.clone(),
         limits: Limits {
             frame_bytes_max: 1 << 20,
             batch_bytes_max: 1 << 20,

@@ -64,6 +64,10 @@ impl Login {
         matches!(self.0, Kind::Token(_))
     }
 
+    fn is_wrong_password(&self, e: &Error) -> bool {
+        !self.is_token() && e.details().is_some_and(|d| d.credentials_invalid)
+    }
+
     /// Authenticates. A token provider has until `deadline`, and `renewal_timeout` for later calls.
     pub(crate) async fn present(
         &self,
@@ -131,17 +135,28 @@ pub fn protect_token(options: &ConnectOptions, host: &str) -> Result<()> {
 /// Since when the broker has rejected a client's password: "Rejected credentials" in
 /// `docs/protocol/behaviour.md`.
 #[derive(Default)]
-pub struct Rejections(Option<Instant>);
+pub struct Rejections {
+    since: Option<Instant>,
+    of_watch: bool,
+}
 
 impl Rejections {
+    pub fn any(&self) -> bool {
+        self.since.is_some() || self.of_watch
+    }
+
+    /// Notes the outcome of a watch's login. It doesn't start the grace period, because the
+    /// application doesn't see its error.
+    pub fn note_watch(&mut self, login: &Login, outcome: Result<()>) -> Result<()> {
+        outcome.inspect_err(|e| self.of_watch |= login.is_wrong_password(e))
+    }
+
     /// Notes the outcome of a login, and makes a lasting rejection permanent.
     pub fn note(&mut self, login: &Login, outcome: Result<()>) -> Result<()> {
         match outcome {
             Err(e) if e.code() != Code::UNAUTHENTICATED => Err(e),
-            Err(mut e)
-                if !login.is_token() && e.details().is_some_and(|d| d.credentials_invalid) =>
-            {
-                if self.0.get_or_insert_with(Instant::now).elapsed() >= WRONG_PASSWORD_GRACE {
+            Err(mut e) if login.is_wrong_password(&e) => {
+                if self.since.get_or_insert_with(Instant::now).elapsed() >= WRONG_PASSWORD_GRACE {
                     e.needs_new_credentials = true;
                     e = e.reworded(
                         "wrong user name or password; the broker has rejected it for 30 seconds",
@@ -150,7 +165,7 @@ impl Rejections {
                 Err(e)
             }
             outcome => {
-                self.0 = None;
+                *self = Self::default();
                 outcome
             }
         }

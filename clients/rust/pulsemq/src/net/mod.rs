@@ -5,15 +5,15 @@ mod cluster;
 mod connection;
 mod dial_errors;
 mod dialer;
-mod failover;
 #[cfg(test)]
 pub mod fake;
 mod keepalive;
+mod leader_watch;
+#[cfg(test)]
+mod leader_watch_tests;
 #[cfg(feature = "security")]
 mod login;
 mod redirect;
-mod silence;
-mod suspects;
 #[cfg(test)]
 mod tests;
 #[cfg(feature = "security")]

@@ -27,7 +27,7 @@ impl TriedLeader {
         let Some(cluster) = self.cluster.upgrade() else { return sleep(pause).await };
         let found = timeout(pause, cluster.newer_leader(&self.place, self.epoch)).await;
         if found.is_err() {
-            cluster.suspect(&self.place.name.topic); // a leader may have been elected since
+            cluster.doubt(&self.place.name.topic); // a leader may have been elected since
         }
     }
 }
@@ -69,24 +69,15 @@ impl Cluster {
     ) -> Option<Result<Arc<Connection>>> {
         let replaced = async {
             sleep(SLOW_DIAL).await;
-            if self.nodes().len() > 1 {
+            if self.brokers().len() > 1 {
                 self.doubt(&place.name.topic);
             }
             self.newer_leader(place, epoch).await;
-        };
-        let overdue = async {
-            let timeout = self.silence.lock().timeout;
-            if let Some(timeout) = timeout {
-                sleep(timeout).await;
-                self.silence.lock().suspect(node);
-            }
-            std::future::pending().await
         };
         tokio::select! {
             biased;
             live = self.node(role, node) => Some(live),
             () = replaced => None,
-            () = overdue => None,
         }
     }
 }

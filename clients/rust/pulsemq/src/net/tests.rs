@@ -87,7 +87,7 @@ async fn older_metadata_replaces_a_hint_only_after_a_second() {
     send(&cluster);
     redirect(&fake.next::<ProduceRequest>().await, 2, 2);
     let call = at_once::<ProduceRequest>(&fake, 2).await;
-    cluster.suspect("t");
+    cluster.doubt("t");
     assert_eq!(cluster.topic("t").await.unwrap().partitions[0].leader, 2);
     sleep(1000 * MS).await;
     redirect(&call, 1, 1);
@@ -207,10 +207,12 @@ async fn a_closing_worker_extends_and_acks_at_the_new_leader_and_leaves_at_once(
     let acked = job.ack();
     elect(&fake, 3, 3);
     at_once::<SettleRequest>(&fake, 2).await.reject(Code::SHUTTING_DOWN);
-    at_once::<SettleRequest>(&fake, 3).await.respond(&done);
+    let retry = at_once::<SettleRequest>(&fake, 3).await;
+    sleep(MS).await; // a watch learns that the group's coordinator has moved too
+    retry.respond(&done);
     acked.await.unwrap();
     assert!(accept_lease().await.request::<LeaseRequest>().close);
-    at_once::<LeaveGroupRequest>(&fake, 1).await;
+    at_once::<LeaveGroupRequest>(&fake, 3).await;
 }
 
 #[tokio::test(start_paused = true)]
