@@ -95,7 +95,7 @@ async fn a_commit_never_acks_a_delivery() {
         expect_unfinished(group.commit().await.unwrap_err(), 0);
         drop(first);
         next(&mut group).await.ack();
-        let _second = Some(next(&mut group).await).filter(|_| !dropped);
+        let _second = (!dropped).then_some(next(&mut group).await);
         expect_unfinished(group.commit().await.unwrap_err(), 1);
         assert_eq!((broker.committed(0), next(&mut group).await.offset), (1, 1));
     }

@@ -17,7 +17,8 @@ use crate::waiting::Guard;
 use crate::{Deserializer, Error, PayloadError, Record, Result};
 
 /// The most calls that may wait for their sends. The loop then starts no more until one has ended.
-const WAITING_CALLS_MAX: usize = 16_384;
+/// A producer keeps up to 40,960 messages in flight per partition, and a lower limit would starve it.
+const WAITING_CALLS_MAX: usize = 131_072;
 
 impl GroupConsumer {
     /// Runs a handler for each message until the consumer is closed. A message is finished only

@@ -25,7 +25,8 @@ pub struct Part {
 /// If it fails and you don't await it, the next flush or close fails.
 ///
 /// A handler's message fails its call instead, unless the handler itself receives the error before
-/// it returns. Awaiting this future in a spawned task doesn't count.
+/// it returns. Awaiting this future in a spawned task doesn't count. A combinator such as `join_all`
+/// receives errors for the handler, so return an error if you abandon one, as after a timeout.
 pub struct Delivery {
     outcome: Arc<Outcome>,
     index: usize,

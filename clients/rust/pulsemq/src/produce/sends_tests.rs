@@ -95,6 +95,57 @@ async fn a_seek_does_not_skip_a_call_that_waits_for_its_send() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_seek_backward_and_then_forward_does_not_release_a_call_that_waits_for_its_send() {
+    for stored in [true, false] {
+        let (broker, group) = FakeGroup::start(1, 5, Default::default()).await;
+        let ((output, producer), mut calls) = (producer().await, 0);
+        // The calls get the offsets 0, 1, 2, 0, 1, 2 and 4. Only the first call for 1 sends.
+        let handler = |_: Record| {
+            calls += 1;
+            match calls {
+                3 => group.seek("t", 0, 0).unwrap(),
+                6 => group.seek("t", 0, 4).unwrap(),
+                _ => {}
+            }
+            let sender = (calls == 2).then(|| producer.clone());
+            async move { if let Some(producer) = sender { submit(producer).await } else { Ok(()) } }
+        };
+        let respond = async {
+            let send = output.next::<ProduceRequest>().await;
+            sleep(2 * SECOND).await;
+            assert_eq!(group.positions().into_values().next(), Some(5));
+            assert_eq!(broker.committed(0), 1);
+            match stored {
+                true => send.respond(&ProduceResponse::default()),
+                false => send.reject(Code::NOT_ALLOWED),
+            }
+            sleep(2 * SECOND).await;
+            if !stored {
+                assert_eq!(group.recv().await.unwrap().unwrap().offset, 1);
+            }
+            group.close().await;
+        };
+        assert_eq!(tokio::join!(group.handle(handler), respond).0.is_ok(), stored);
+        assert_eq!(broker.committed(0), if stored { 5 } else { 1 });
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handler_does_not_wait_before_it_has_filled_the_producers_pipeline() {
+    let options = ProducerOptions::default();
+    let in_flight_max = 5 * options.batch_records;
+    let (_broker, group) = FakeGroup::start(1, in_flight_max as i64, Default::default()).await;
+    let (_output, cluster) = Fake::start(1).await;
+    let (producer, mut calls) = (Producer::new(&cluster, options).unwrap(), 0);
+    let handling = group.handle(|_| {
+        calls += 1;
+        submit(producer.clone())
+    });
+    assert!(tokio::time::timeout(5 * SECOND, handling).await.is_err());
+    assert_eq!(calls, in_flight_max);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_commit_waits_for_the_sends_of_a_call_that_has_returned() {
     let options = GroupOptions { commit_interval: None, ..Default::default() };
     let (broker, group) = FakeGroup::start(1, 1, options).await;
