@@ -166,7 +166,7 @@ public class MqClient implements AutoCloseable {
     private Duration connectTimeout = Duration.ofSeconds(5);
     private Duration startupTimeout = Duration.ofSeconds(10);
     private Duration requestTimeout = Duration.ofSeconds(30);
-    private Duration keepalive = Duration.ofSeconds(3);
+    private @Nullable Duration keepalive;
     private @Nullable Supplier<SSLContext> tls;
     private @Nullable Credentials credentials;
     private Interceptor interceptor = new Interceptor() {};
@@ -215,7 +215,8 @@ public class MqClient implements AutoCloseable {
 
     /**
      * Sets how long a connection can be idle before the client pings the broker. The connection is
-     * closed after three such intervals without a response. The default is 3 seconds.
+     * closed after three such intervals without a response. The default is 3 seconds, and as little
+     * as 1 second if a delivery or session timeout is short.
      */
     public Builder keepalive(Duration silence) {
       keepalive = Require.positive("keepalive", silence);

@@ -131,6 +131,14 @@ class GroupCommitTest extends GroupFixture {
   }
 
   @Test
+  void aFixedStartIsCommittedAtOnce() throws Exception {
+    send(0, "a", "b");
+    send(1, "x", "y");
+    group().start(Position.offset(1)).commitInterval(Duration.ofHours(1)).build();
+    await(() -> committed(0) == 1 && committed(1) == 1);
+  }
+
+  @Test
   void aSeekPastFinishedMessagesKeepsThem() {
     var future = new Position.Time(Instant.now().plusSeconds(3600));
     long finished = 0;

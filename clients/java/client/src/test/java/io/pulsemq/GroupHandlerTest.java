@@ -7,9 +7,11 @@ import static org.assertj.core.api.Assertions.catchThrowable;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.PartitionException;
+import io.pulsemq.producer.ProducerRecord;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
@@ -105,6 +107,27 @@ class GroupHandlerTest extends GroupFixture {
     await(() -> loop.isDone() || committed(0) + committed(1) == 5000);
     consumer.close();
     assertThat(loop).succeedsWithin(TIMEOUT);
+  }
+
+  @Test
+  void aBatchIsFilledFromTheNextStoredBatch() throws Exception {
+    for (int i = 0; i < 2; i++) {
+      ProducerRecord record = ProducerRecord.of(topic, "v").withPartition(0);
+      client.transact(tx -> Collections.nCopies(3, record).forEach(tx::send));
+    }
+    send(0, "last");
+    // A transaction becomes visible shortly after its commit.
+    var records = client.consumer(topic, Position.EARLIEST).iterator();
+    IntStream.range(0, 7).forEach(i -> records.next());
+    GroupConsumer consumer = group().build();
+    List<Integer> sizes = new ArrayList<>();
+    consumer.handleBatches(
+        5,
+        batch -> {
+          sizes.add(batch.size());
+          consumer.close();
+        });
+    assertThat(sizes).containsExactly(5);
   }
 
   @Test

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Lane;
 import io.pulsemq.queue.JobCall;
+import io.pulsemq.queue.Overdue;
 import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.queue.QueueMessage;
 import java.io.IOException;
@@ -26,8 +27,9 @@ class LostLeaseTest extends GroupFixture {
   }
 
   @Test
-  void theHandleTimeoutIsLogged() throws Exception {
-    worker().handleTimeout(Duration.ofMillis(1)).build().poll(1, TIMEOUT);
+  void theEndOfTheLastLeaseIsLogged() throws Exception {
+    var builder = worker().ackTimeout(Duration.ofSeconds(2)).handleTimeout(Duration.ofMillis(1));
+    builder.build().poll(1, TIMEOUT);
     warnings.await(WARNING + "it outlasted the handleTimeout");
     assertThat(Thread.interrupted()).as("the polling thread was interrupted").isFalse();
   }
@@ -40,7 +42,7 @@ class LostLeaseTest extends GroupFixture {
     Handler<QueueMessage> handler =
         job -> {
           try {
-            warnings.await(WARNING + "it outlasted the handleTimeout");
+            await(() -> Overdue.is(job));
             job.ack().get();
             acked.complete(!Thread.currentThread().isInterrupted());
           } finally {
@@ -49,6 +51,7 @@ class LostLeaseTest extends GroupFixture {
         };
     start(() -> worker.handle(handler));
     assertThat(acked).succeedsWithin(TIMEOUT).as("finished without an interrupt").isEqualTo(true);
+    assertThat(warnings.lines()).noneMatch(line -> line.contains(WARNING));
   }
 
   @ParameterizedTest
@@ -69,7 +72,7 @@ class LostLeaseTest extends GroupFixture {
   }
 
   private Void reconnectWhileOverdue(QueueConsumer worker, QueueMessage job) throws Exception {
-    warnings.await(WARNING + "it outlasted the handleTimeout");
+    await(() -> Overdue.is(job));
     var field = MqClient.class.getDeclaredField("cluster");
     field.setAccessible(true);
     var route = ((Cluster) field.get(client)).leader(job.record().partition(), Lane.CONSUME).get();
@@ -105,7 +108,7 @@ class LostLeaseTest extends GroupFixture {
     var overdue = new CompletableFuture<Void>();
     Handler<QueueMessage> handler =
         job -> {
-          warnings.await(WARNING + "it outlasted the handleTimeout");
+          await(() -> Overdue.is(job));
           overdue.complete(null);
           new CountDownLatch(1).await();
         };

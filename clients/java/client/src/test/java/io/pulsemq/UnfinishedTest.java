@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
@@ -72,6 +73,60 @@ class UnfinishedTest {
     assertUnfinished(() -> worker.forEach(job -> {}), "job.ack()");
     var jobs = Stream.generate(worker.iterator()::next).limit(3).peek(QueueMessage::ack);
     assertThat(jobs.map(job -> job.text() + job.attempt())).containsOnly("a2", "b1", "c1");
+  }
+
+  /** The first error has no backoff, and the next five have at least 10, 20, 40, 80 and 160 ms. */
+  private static void assertBacksOff(Runnable readWithoutAck) {
+    readWithoutAck.run();
+    long start = System.nanoTime();
+    for (int i = 0; i < 6; i++) {
+      assertThatThrownBy(readWithoutAck::run).hasMessageContaining("was not acked");
+      readWithoutAck.run();
+    }
+    assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofMillis(310));
+  }
+
+  @Test
+  void aGroupLoopThatCatchesTheErrorDoesNotSpin() {
+    GroupConsumer consumer = client.groupConsumer(topic, topic);
+    assertBacksOff(() -> consumer.poll(1, TIMEOUT));
+  }
+
+  @Test
+  void aWorkerLoopThatCatchesTheErrorDoesNotSpin() {
+    Stream.of("d", "e", "f", "g").forEach(value -> client.producer(topic).send(value).join());
+    assertBacksOff(client.queueConsumer(topic, topic).iterator()::next);
+  }
+
+  @Test
+  void aCommitAfterALoopHasThrownStoresItsAcksAndFailsOnce() {
+    GroupConsumer consumer =
+        client.newGroupConsumer(topic).topics(topic).commitInterval(Duration.ofHours(1)).build();
+    Consumer<ConsumerRecord> work =
+        record -> {
+          if (record.offset() == 1) {
+            throw new IllegalStateException("the work failed");
+          }
+          consumer.ack(record);
+        };
+    assertThatThrownBy(() -> consumer.forEach(work)).hasMessage("the work failed");
+    assertThatThrownBy(consumer::commit).hasMessageContaining("offset 1 was not acked");
+    assertThat(client.admin().groupOffsets(topic).getFirst().committed()).isOne();
+    consumer.commit();
+    assertThat(consumer.poll(1, TIMEOUT).getFirst().text()).isEqualTo("b");
+  }
+
+  @Test
+  void anAckOfALostMessageDoesNotFinishTheOneAtItsOffset() {
+    GroupConsumer consumer = client.groupConsumer(topic, topic);
+    int epoch = consumer.poll(1, TIMEOUT).getFirst().leaderEpoch();
+    var lost = new ConsumerRecord(partition, 0, epoch - 1, 0, null, null, List.of());
+    consumer.ack(lost);
+    consumer.markProcessed(lost);
+    assertUnfinished(() -> consumer.poll(1, TIMEOUT), "consumer.ack(record)");
+    consumer.poll(1, TIMEOUT);
+    assertThatThrownBy(() -> client.transact(tx -> tx.ack(consumer, lost)))
+        .hasMessageContaining("cannot acknowledge");
   }
 
   @Test

@@ -1,5 +1,6 @@
 package io.pulsemq;
 
+import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
@@ -26,6 +27,11 @@ final class Warnings extends java.util.logging.Handler implements AutoCloseable 
         throw new AssertionError("expected a warning with '" + text + "'");
       }
     } while (!line.contains(text));
+  }
+
+  /** Returns the warnings that no wait has discarded. */
+  List<String> lines() {
+    return List.copyOf(lines);
   }
 
   @Override

@@ -1,6 +1,7 @@
 package io.pulsemq;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.queue.QueueConsumer;
@@ -52,6 +53,23 @@ class WorkerCloseTest {
     worker.iterator().next();
     worker.close();
     assertThat(nextAttempt()).isEqualTo(2);
+  }
+
+  @Test
+  void aClosingWorkerRetriesAnAckBeyondTheRequestTimeout() {
+    Duration timeout = Duration.ofSeconds(2);
+    try (var broker = TestBroker.start();
+        var patient = MqClient.connect(broker.address());
+        var hasty = MqClient.builder(broker.address()).requestTimeout(timeout).build()) {
+      patient.admin().createQueue(topic);
+      patient.producer(topic).send("job").join();
+      QueueConsumer closing = hasty.queueConsumer(topic, topic);
+      var job = closing.poll(1, Duration.ofMinutes(2)).getFirst();
+      broker.kill();
+      var ack = job.ack();
+      closing.close(timeout.multipliedBy(3));
+      assertThatThrownBy(ack::join).hasMessageContaining("the consumer is closed");
+    }
   }
 
   @Test

@@ -53,6 +53,9 @@ final class Cursor {
   /** How long handlers have run on this partition since they last ended its turn. */
   long handledNanos;
 
+  /** The size of the batches that handlers have finished in this partition's turn. */
+  long turnBytes;
+
   /** Whether the high watermark has been requested, to compute the lag. */
   boolean lookingUpEnd;
 

@@ -24,6 +24,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.SequencedSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -48,7 +49,7 @@ final class Fetcher {
   private final Map<Partition, Cursor> cursors = new LinkedHashMap<>();
 
   /** Those with records or a notice, in the order of their turns. */
-  private final Set<Cursor> ready = new LinkedHashSet<>();
+  private final SequencedSet<Cursor> ready = new LinkedHashSet<>();
 
   private final ReadBuffer buffer;
   private Consumer<Cursor> gapListener = cursor -> {};
@@ -224,15 +225,30 @@ final class Fetcher {
       if (cursor.batches.isEmpty()) {
         throw takeNotice(cursor);
       }
-      // Later batches must fit whole, or each waiting partition could keep one decoded.
-      do {
-        takeBatch(cursor, into, max);
-      } while (!cursor.batches.isEmpty()
-          && into.size() < max
-          && cursor.batches.getFirst().end().offset() - cursor.position.offset()
-              <= max - into.size());
+      takeBatches(cursor, into, max);
     }
     return true;
+  }
+
+  /**
+   * Fills a list from one partition. A partition that stops within a later batch keeps its turn, or
+   * else frees the decoded records, so that the waiting partitions don't keep one batch each.
+   */
+  private void takeBatches(Cursor cursor, List<ConsumerRecord> into, int max) {
+    long bytesBefore = cursor.bytes;
+    do {
+      takeBatch(cursor, into, max);
+    } while (!cursor.batches.isEmpty() && into.size() < max);
+    if (cursor.bytes == bytesBefore) {
+      return;
+    }
+    cursor.turnBytes += bytesBefore - cursor.bytes;
+    if (cursor.decoded != null && cursor.turnBytes < settings.fetchBytes()) {
+      ready.addFirst(cursor);
+    } else {
+      cursor.turnBytes = 0;
+      buffer.stopDecoding(cursor);
+    }
   }
 
   /** Counts a handler call toward its partition's turn, and ends a turn that has used its time. */
@@ -251,6 +267,7 @@ final class Fetcher {
     Cursor cursor = cursors.get(partition);
     if (cursor != null) {
       cursor.handledNanos = 0;
+      cursor.turnBytes = 0;
       buffer.stopDecoding(cursor);
       ready.remove(cursor);
       ready.add(cursor);

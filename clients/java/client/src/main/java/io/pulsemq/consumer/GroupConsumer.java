@@ -16,8 +16,10 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
 /**
@@ -135,6 +137,20 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     return new PollingIterator<>((max, timeout) -> read(max, timeout, true));
   }
 
+  /** Works like a {@code for} loop. If the action throws, its unacked message is redelivered. */
+  @Override
+  public void forEach(Consumer<? super ConsumerRecord> action) {
+    Objects.requireNonNull(action, "action");
+    for (ConsumerRecord record : this) {
+      try {
+        action.accept(record);
+      } catch (Throwable e) {
+        handout.endIteration();
+        throw e;
+      }
+    }
+  }
+
   /**
    * Calls the handler for each message until the consumer is closed or the handler throws. It works
    * like {@link #handleBatches} with batches of one message.
@@ -163,14 +179,19 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * threads, with one call at a time for each partition.
    *
    * <p>A batch is finished when its handler has returned, and the messages that the handler sent
-   * are stored. The next call doesn't wait for those sends. If one fails and the application hasn't
-   * received its error, the handler has failed.
+   * are stored. The next call doesn't wait for those sends. If one fails, the handler has failed,
+   * unless it received the error before it returned.
    *
    * <p>If the handler fails, this method waits for the other calls and throws that exception. The
    * whole batch is redelivered. Interrupting the calling thread also ends the loop after the
    * running calls. A call is itself interrupted if its partition moves, a close times out or it
-   * outlasts the poll interval. In the last case, its batch may be redelivered while it still runs.
-   * Temporary errors, skipped offsets and deleted topics are only logged.
+   * outlasts the poll interval. Temporary errors, skipped offsets and deleted topics are only
+   * logged.
+   *
+   * <p>After a call has outlasted the poll interval, the consumer lets its other calls finish,
+   * leaves the group, and rejoins if it has a free thread. That call's batch is redelivered even if
+   * it is still running, but two such calls block their partition until one returns. An interrupt
+   * doesn't end a socket read, so set timeouts on network calls.
    *
    * @throws MqException if the consumer has failed permanently, or a partition needs a seek
    * @throws IllegalStateException if another loop or a poll is running
@@ -182,6 +203,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   /**
    * Finishes one message. Acks may come in any order and from any thread, and never wait. An ack
    * does nothing if the message was already acked, or if its partition has moved or been rewound.
+   * It doesn't wait for your sends, so join them first.
    */
   public void ack(ConsumerRecord record) {
     handout.ack(record, false);
@@ -206,6 +228,14 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * before acking its own messages. It also fails for a partition whose transaction is open, or did
    * not commit since the last poll. In a rebalance listener, it acks nothing.
    *
+   * <p>It first waits for the sends of the handlers that have returned, unless you call it from a
+   * send's callback.
+   *
+   * <p>Java doesn't tell the consumer that a {@code for} loop has exited, so a commit after a
+   * {@code break} or an exception acks the loop's current message. Don't commit in a {@code
+   * finally} block, because {@link #close} stores your acks anyway. After {@link #forEach} has
+   * thrown, a commit stores the acks, and then fails once with {@code UNFINISHED}.
+   *
    * <p>It fails with {@code STALE_EPOCH} if a partition of the last poll has moved. After a close,
    * it still stores the offsets, unless another consumer has taken over or {@link
    * RebalanceListener#onRevoked} may have discarded the messages.
@@ -214,9 +244,10 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * healthy partitions and report the timeout without waiting again.
    */
   public void commit() {
+    handout.awaitReturnedCalls();
     var covered = handout.beginCommit(!member.isCurrentThread());
     offsets.ackCollected();
-    commitMarked();
+    storeFinished();
     if (handout.lostUncommitted(covered)) {
       throw new MqException(
           Code.STALE_EPOCH, "a partition from the last poll was reassigned to another consumer");
@@ -227,10 +258,19 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
           Code.INVALID_TRANSACTION_STATE,
           "cannot commit " + blocked + ": a transaction is open or did not commit");
     }
+    handout.failIfLoopLeftOpen();
   }
 
-  /** Commits up to each partition's first unfinished message, and waits for the commit. */
+  /**
+   * Commits up to each partition's first unfinished message, and waits for the commit. Like {@link
+   * #commit}, it first waits for the sends of the handlers that have returned.
+   */
   public void commitMarked() {
+    handout.awaitReturnedCalls();
+    storeFinished();
+  }
+
+  private void storeFinished() {
     handout.activity.touch();
     try {
       offsets.commitAndWait();
@@ -445,7 +485,11 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
      * Pass false for manual mode, in which you can poll again before you ack, as with threads or a
      * bulk writer. A poll then fails with {@code UNFINISHED} only if a message has been unfinished
      * for the {@linkplain #pollInterval poll interval}. In manual mode, a handler's success is
-     * committed only after you ack its message or call {@link GroupConsumer#commit}.
+     * committed only after you ack its message or call {@link GroupConsumer#commit}. If a partition's
+     * collected messages have more than 16,384 gaps between them, you must commit.
+     *
+     * <p>A rebalance waits for the acks, unless you override {@link RebalanceListener#onRevoked}
+     * and finish the messages there.
      */
     public Builder autoMark(boolean on) {
       autoMark = on;

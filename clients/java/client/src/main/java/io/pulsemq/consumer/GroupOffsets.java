@@ -28,11 +28,11 @@ import io.pulsemq.protocol.FetchOffsetsResult;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.SequencedSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
@@ -42,6 +42,12 @@ import org.jspecify.annotations.Nullable;
 
 /** The partitions that a member has taken over, and how far each is processed and committed. */
 final class GroupOffsets {
+  /**
+   * Bounds the memory of a manual handler that neither acks nor commits. Beyond it, a range also
+   * covers the gaps between records, so only a commit releases it.
+   */
+  static final int COLLECTED_RANGES_MAX = 1 << 14;
+
   private final Cluster cluster;
   private final String group;
 
@@ -72,13 +78,16 @@ final class GroupOffsets {
     /** Whether records were finished since {@link #processed} was computed. */
     private boolean advanced;
 
+    /** Whether a record was finished since the last UNFINISHED error. */
+    boolean finishedAny;
+
     long committed = -1;
 
     /** The first offset of the last read, or {@code Long.MAX_VALUE} if it had none here. */
     long readFrom = Long.MAX_VALUE;
 
-    /** The handler calls that have returned, and wait for their sends. */
-    final Set<HandlerCalls.Call> sending = new HashSet<>();
+    /** The handler calls that have returned, and wait for their sends. The oldest is first. */
+    final SequencedSet<HandlerCalls.Call> sending = new LinkedHashSet<>();
 
     /** The lowest offset that was handed out. */
     long firstGiven = Long.MAX_VALUE;
@@ -127,21 +136,29 @@ final class GroupOffsets {
 
     /** Finishes the open records in [base, next), unless they await their redelivery. */
     void finish(long base, long next) {
-      advanced |= !acks.rewind && open.remove(base, next);
+      if (!acks.rewind && open.remove(base, next)) {
+        noteFinished();
+      }
+    }
+
+    private void noteFinished() {
+      advanced = true;
+      finishedAny = true;
     }
 
     /** Works like {@link #finish}, but the consumer doesn't commit the records by itself. */
     void collect(long base, long next) {
       if (!acks.rewind && open.ceiling(base) < next) {
         open.transfer(base, next, collected);
-        advanced = true;
+        collected.limitRanges(COLLECTED_RANGES_MAX);
+        noteFinished();
       }
     }
 
     /** Finishes an open record, even if its transaction was aborted. */
     void skip(long offset) {
       if (!acks.unknown && open.remove(offset, offset + 1)) {
-        advanced = true;
+        noteFinished();
         acks.rewind &= !open.isEmpty() || acks.open != null;
       }
     }
@@ -177,7 +194,7 @@ final class GroupOffsets {
       collected.remove(0, acks.staged.offset());
       acks.rewind &= !open.isEmpty();
       committed = Math.max(committed, acks.staged.offset());
-      advanced = true;
+      noteFinished();
     }
   }
 

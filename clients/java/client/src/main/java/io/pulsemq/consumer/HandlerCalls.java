@@ -24,6 +24,9 @@ final class HandlerCalls {
   /** The number of calls that have returned, and wait for their sends. */
   private int sending;
 
+  /** The number of calls that have ever waited for their sends. */
+  private long returnedCount;
+
   /** Whether a close has stopped waiting for the calls. */
   private boolean abandoned;
 
@@ -59,6 +62,9 @@ final class HandlerCalls {
 
     /** Whether the member has left its group during this call. It leaves only once for each. */
     private boolean leftBehind;
+
+    /** The call's place in the order of those that have waited for their sends. */
+    private long returnedIndex;
 
     private final PollLimit limit;
 
@@ -151,6 +157,7 @@ final class HandlerCalls {
 
   void beginSending(Call call) {
     sending++;
+    call.returnedIndex = returnedCount++;
     call.progress.sending.add(call);
   }
 
@@ -161,6 +168,15 @@ final class HandlerCalls {
 
   boolean isSending(GroupOffsets.Progress progress) {
     return !progress.sending.isEmpty() && !abandoned;
+  }
+
+  long returnedCount() {
+    return returnedCount;
+  }
+
+  /** Works like {@link #isSending} for the calls that an earlier {@link #returnedCount} covers. */
+  boolean isSendingBefore(GroupOffsets.Progress progress, long count) {
+    return isSending(progress) && progress.sending.getFirst().returnedIndex < count;
   }
 
   boolean areAbandoned() {

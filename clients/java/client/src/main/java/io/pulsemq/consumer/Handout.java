@@ -4,6 +4,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 import io.pulsemq.consumer.GroupOffsets.Progress;
 import io.pulsemq.consumer.HandlerCalls.Call;
+import io.pulsemq.internal.CallbackThread;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.PollErrors;
 import io.pulsemq.internal.Unfinished;
@@ -63,9 +64,8 @@ final class Handout {
       activity.beginPoll();
       try {
         reads.begin();
-        while (!reads.limit(deadline).await(fetcher, () -> take(() -> fetcher.take(records, count)))
-            && !deadline.passed()) {
-          reads.failIfOverdue();
+        if (reads.backoff.await(fetcher, deadline, errors)) {
+          awaitRecords(records, count, deadline);
         }
       } finally {
         activity.endPoll();
@@ -75,6 +75,13 @@ final class Handout {
       reads.delivered(records, byLoop, returnedNanos);
     }
     return records;
+  }
+
+  private void awaitRecords(List<ConsumerRecord> records, int max, Deadline deadline) {
+    while (!reads.limit(deadline).await(fetcher, () -> take(() -> fetcher.take(records, max)))
+        && !deadline.passed()) {
+      reads.failIfOverdue();
+    }
   }
 
   /** A call that fails here is not a read, so a later commit still covers the last one. */
@@ -91,6 +98,16 @@ final class Handout {
   void endIteration() {
     synchronized (fetcher) {
       reads.endLoop();
+    }
+  }
+
+  /** Throws once if the application has left its loop without acking the current record. */
+  void failIfLoopLeftOpen() {
+    synchronized (fetcher) {
+      MqException error = reads.takeLeftOpen();
+      if (error != null) {
+        throw error;
+      }
     }
   }
 
@@ -178,7 +195,6 @@ final class Handout {
   /** Fails a handler's commit that would report success without covering the handler's records. */
   private void requireFinished(Call call) {
     Progress progress = call.progress;
-    awaitSends(progress);
     boolean decidedElsewhere =
         !offsets.isOwned(progress) || progress.acks != call.acks || progress.acks.blocked();
     if (!decidedElsewhere && progress.processed().offset() < call.nextOffset) {
@@ -188,6 +204,22 @@ final class Handout {
           progress.given.offset(),
           "before its handler's commit",
           "Add consumer.ack(record) before commit(), or just return from the handler");
+    }
+  }
+
+  /**
+   * Waits for the handler calls that have returned so far, so that a commit covers them. A send
+   * callback can't wait for them, because it blocks the thread that ends them.
+   */
+  void awaitReturnedCalls() {
+    synchronized (fetcher) {
+      long end = calls.returnedCount();
+      BooleanSupplier ended =
+          () -> offsets.active().stream().noneMatch(each -> calls.isSendingBefore(each, end));
+      if (!CallbackThread.isAnyCurrent() && !Deadline.after(pollInterval).await(fetcher, ended)) {
+        throw new MqException(
+            MqException.Kind.TIMEOUT, "cannot commit: a handler's sends are still pending");
+      }
     }
   }
 
@@ -226,7 +258,12 @@ final class Handout {
     if (progress == null || calls.isDetachedHere(record.partition())) {
       return;
     }
-    progress.collected.remove(record.offset(), record.offset() + 1);
+    if (progress.collected.contains(record)) {
+      progress.collected.remove(record.offset(), record.offset() + 1);
+    }
+    if (!progress.open.contains(record)) {
+      return;
+    }
     if (skip) {
       progress.skip(record.offset());
     } else {

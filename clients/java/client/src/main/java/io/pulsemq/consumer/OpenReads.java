@@ -4,6 +4,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.consumer.GroupOffsets.Progress;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Unfinished;
+import io.pulsemq.internal.UnfinishedBackoff;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -25,6 +26,7 @@ final class OpenReads {
   private static final String ADVICE_ON_MODE =
       ". To ack later, as with threads, set autoMark(false)";
 
+  final UnfinishedBackoff backoff = new UnfinishedBackoff();
   private final GroupOffsets offsets;
   private final ReadPositions positions;
   private final HandlerCalls calls;
@@ -39,6 +41,9 @@ final class OpenReads {
   private @Nullable Thread holder;
 
   private boolean inLoop;
+
+  /** The next commit's error, if the application has left its loop with an open record. */
+  private @Nullable MqException leftOpen;
 
   /** The earliest time at which a record can be overdue. It is null if none is open. */
   private @Nullable Deadline due;
@@ -66,6 +71,7 @@ final class OpenReads {
       }
     }
     last.clear();
+    leftOpen = null;
     if (unfinished != null) {
       throw giveAllBack(unfinished, "before the next read", ADVICE + ADVICE_ON_MODE);
     }
@@ -150,15 +156,36 @@ final class OpenReads {
       if (!calls.has(progress)) {
         positions.giveBack(progress, 0, Long.MAX_VALUE);
       }
+      if (progress.finishedAny) {
+        progress.finishedAny = false;
+        backoff.reset();
+      }
     }
-    return Unfinished.of(cause.ownership.partition(), offset, when, advice);
+    MqException error = Unfinished.of(cause.ownership.partition(), offset, when, advice);
+    backoff.failed(error);
+    return error;
   }
 
   /** Gives back the record at which the application has left its loop, unless it was acked. */
   void endLoop() {
-    if (inLoop) {
-      last.forEach(progress -> positions.giveBack(progress, progress.readFrom, Long.MAX_VALUE));
+    if (!inLoop) {
+      return;
     }
+    for (Progress progress : last) {
+      long offset = progress.open.ceiling(progress.readFrom);
+      if (progress.isBusy() && offset < Long.MAX_VALUE) {
+        positions.giveBack(progress, offset, Long.MAX_VALUE);
+        leftOpen =
+            Unfinished.of(progress.ownership.partition(), offset, "before its loop exited", ADVICE);
+      }
+    }
+  }
+
+  /** Returns the error for a record that a loop has left open, only once. */
+  @Nullable MqException takeLeftOpen() {
+    MqException error = leftOpen;
+    leftOpen = null;
+    return error;
   }
 
   /** Returns the partitions of the last read. */

@@ -61,8 +61,12 @@ final class OpenRecords {
     return ceiling(0) < offset;
   }
 
-  boolean contains(long offset) {
-    return ceiling(offset) == offset;
+  /** Returns whether the set has this record, and not another one that replaced it in the log. */
+  boolean contains(ConsumerRecord record) {
+    int i = search(record.offset());
+    return i < ranges.size()
+        && ranges.get(i).base <= record.offset()
+        && ranges.get(i).epoch == record.leaderEpoch();
   }
 
   /** Returns the index of the first range that ends after an offset. */
@@ -138,6 +142,17 @@ final class OpenRecords {
       target.add(from, to, range.epochBefore(from), range.epoch, range.since);
     }
     remove(base, next);
+  }
+
+  /**
+   * Merges the last ranges, so that at most {@code count} remain. The merged range also covers the
+   * gaps between them.
+   */
+  void limitRanges(int count) {
+    if (ranges.size() - head > count) {
+      ranges.get(head + count - 1).next = ranges.getLast().next;
+      ranges.subList(head + count, ranges.size()).clear();
+    }
   }
 
   void clear() {

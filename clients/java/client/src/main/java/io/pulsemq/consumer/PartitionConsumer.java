@@ -26,7 +26,7 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
   private final Fetcher fetcher;
   private volatile boolean closed;
 
-  /** Makes polls fail after a wrong password has stopped the partitions, until they restart. */
+  /** The error with which a wrong password has ended the consumer. */
   private volatile @Nullable MqException rejected;
 
   private PartitionConsumer(Cluster cluster, ReadBuilder.ReadSettings settings) {
@@ -41,10 +41,10 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
    */
   public void assign(Collection<Partition> partitions, Position from) {
     checkOpen();
+    checkNotRejected();
     for (Partition partition : partitions) {
       fetcher.add(new Cursor(partition, Topic.NO_ID, fetcher.pin(partition, from), Place.UNKNOWN));
     }
-    rejected = null;
   }
 
   /** Removes a partition from the assignment. */
@@ -54,8 +54,8 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
 
   /** Moves the read position of a partition and discards its prefetched messages. */
   public void seek(Partition partition, Position position) {
+    checkNotRejected();
     fetcher.seek(partition, fetcher.pin(partition, position));
-    rejected = null;
   }
 
   /** Stops returning messages from a partition until it is resumed. */
@@ -81,8 +81,8 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
    * expires.
    *
    * @throws PartitionException if one partition failed; the others are still being read
-   * @throws MqException if the password is permanently wrong; every later poll also throws, until
-   *     you assign or seek
+   * @throws MqException if the password is permanently wrong; the consumer has ended, and every
+   *     later poll, assign or seek also throws
    */
   public List<ConsumerRecord> poll(int max, Duration timeout) {
     Require.positive("max", max);
@@ -99,10 +99,7 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
   }
 
   private boolean take(List<ConsumerRecord> records, int max) {
-    MqException failure = rejected;
-    if (failure != null) {
-      throw failure;
-    }
+    checkNotRejected();
     try {
       return fetcher.take(records, max);
     } catch (PartitionException e) {
@@ -131,6 +128,13 @@ public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseabl
   private void checkOpen() {
     if (closed) {
       throw new MqException(Kind.CLOSED, "the consumer is closed");
+    }
+  }
+
+  private void checkNotRejected() {
+    MqException failure = rejected;
+    if (failure != null) {
+      throw failure;
     }
   }
 

@@ -46,8 +46,14 @@ final class ReadPositions {
     offsets.activate(progress);
   }
 
-  /** Marks a gap in the log as processed, unless a record before it is still unfinished. */
+  /**
+   * Follows a position that the fetcher has moved. After a truncation, the lost records are no
+   * longer open. A gap is marked as processed, unless a record before it is still unfinished.
+   */
   void markSkipped(Progress progress, Place next) {
+    if (next.offset() < progress.given.offset()) {
+      discardFrom(progress, next);
+    }
     boolean finished = !progress.acks.blocked() && progress.open.isEmpty();
     if (finished && next.offset() > progress.processed().offset()) {
       progress.given = next;

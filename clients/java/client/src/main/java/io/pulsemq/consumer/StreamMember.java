@@ -267,10 +267,8 @@ final class StreamMember implements Membership.Listener {
     TakeOvers.Result result = takeOvers.attempt(target, owned);
     if (!result.taken().isEmpty()) {
       handout.withhold(() -> announce(begin(target, result.taken())));
-      if (takeOvers.startMoves()) {
-        // After a crash, a group without offsets would start at a later end and skip messages.
-        commits.commit(each -> !owned.contains(each), Deadline.after(TakeOvers.PATIENCE));
-      }
+      // After a crash, a group without offsets could start at a later position and skip messages.
+      commits.commit(each -> !owned.contains(each), Deadline.after(TakeOvers.PATIENCE));
     }
     return result.pause();
   }

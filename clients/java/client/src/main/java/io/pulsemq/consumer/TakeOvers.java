@@ -65,7 +65,7 @@ final class TakeOvers {
   }
 
   /** Returns whether the start position depends on when it is looked up. */
-  boolean startMoves() {
+  private boolean startMoves() {
     return settings.start() == Position.LATEST || settings.start() instanceof Position.Time;
   }
 

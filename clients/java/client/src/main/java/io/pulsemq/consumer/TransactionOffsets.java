@@ -89,11 +89,11 @@ public final class TransactionOffsets {
     if (acks.open != null && acks.open != this) {
       consumer.handout.rewinds.request(progress); // It takes effect when the other one ends.
       problem = "another transaction is open on this partition; process its messages in order";
-    } else if (acks.held.contains(offset)) {
+    } else if (acks.held.contains(record)) {
       return;
     } else if (offset >= progress.given.offset()) {
       problem = "the consumer has moved since it returned the message; poll again";
-    } else if (!progress.open.contains(offset)) {
+    } else if (!progress.open.contains(record)) {
       problem = "it was already acked or skipped, so an abort could not redeliver it";
     } else if (acks.unknown) {
       problem = "the outcome of an earlier transaction is unknown; poll again";

@@ -14,6 +14,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class CallbackThread implements Executor {
   private static final Duration BLOCKED_AFTER = Duration.ofSeconds(1);
+  private static final ScopedValue<CallbackThread> CURRENT = ScopedValue.newInstance();
 
   private final Executor executor;
   private volatile @Nullable Thread thread;
@@ -35,7 +36,8 @@ public final class CallbackThread implements Executor {
             TimeUnit.SECONDS,
             new LinkedBlockingQueue<>(),
             task -> {
-              thread = Loop.threads(name).newThread(task);
+              Runnable marked = () -> ScopedValue.where(CURRENT, this).run(task);
+              thread = Loop.threads(name).newThread(marked);
               return thread;
             });
   }
@@ -48,6 +50,11 @@ public final class CallbackThread implements Executor {
   /** Returns whether the caller is running on this thread. */
   public boolean isCurrent() {
     return Thread.currentThread() == thread;
+  }
+
+  /** Returns whether the caller is running on any callback thread. */
+  public static boolean isAnyCurrent() {
+    return CURRENT.isBound();
   }
 
   /** Completes a resolved future and runs its callbacks. Call it from a task on this thread. */

@@ -8,14 +8,18 @@ import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
-/** What {@link io.pulsemq.MqClient.Builder} has gathered. */
+/**
+ * The settings from {@link io.pulsemq.MqClient.Builder}.
+ *
+ * @param keepalive the application's keepalive, or null for the default, which adapts to timeouts
+ */
 public record ClientSettings(
     List<Address> seeds,
     boolean portMapped,
     String name,
     Duration connectTimeout,
     Duration requestTimeout,
-    Duration keepalive,
+    @Nullable Duration keepalive,
     @Nullable Supplier<SSLContext> tls,
     @Nullable Credentials credentials,
     boolean allowPlaintextToken,

@@ -28,6 +28,7 @@ final class ConnectionPool {
   /** In place of a node's id: whichever broker answers first. */
   private static final long ANY = 0;
 
+  private static final Duration KEEPALIVE_DEFAULT = Duration.ofSeconds(3);
   private static final Duration KEEPALIVE_MIN = Duration.ofSeconds(1);
 
   final Silence silence = new Silence();
@@ -62,11 +63,12 @@ final class ConnectionPool {
         () -> open.forEach((connection, lane) -> connection.supervise(keepalive(lane))));
   }
 
-  private Duration keepalive(Lane lane) {
-    return keepalives.getOrDefault(lane, settings.keepalive());
+  Duration keepalive(Lane lane) {
+    Duration explicit = settings.keepalive();
+    return explicit != null ? explicit : keepalives.getOrDefault(lane, KEEPALIVE_DEFAULT);
   }
 
-  /** Shortens a lane's keepalive so that a dead connection leaves time for three attempts. */
+  /** Shortens a lane's default keepalive, so that a dead connection leaves time for 3 attempts. */
   synchronized void fitKeepalive(Lane lane, Duration limit) {
     Duration fitting = Collections.max(List.of(KEEPALIVE_MIN, limit.dividedBy(9)));
     keepalives.put(lane, Collections.min(List.of(keepalive(lane), fitting)));

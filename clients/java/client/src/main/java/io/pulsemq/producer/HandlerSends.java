@@ -14,7 +14,7 @@ public final class HandlerSends {
   private static final ScopedValue<HandlerSends> CURRENT = ScopedValue.newInstance();
   private static final CompletableFuture<Void> ENDED = CompletableFuture.completedFuture(null);
 
-  /** Any further failure fails the call, even if the application receives its error later. */
+  /** Any further failure fails the call, even if the handler receives its error later. */
   private static final int FAILED_MAX = 1 << 16;
 
   // Only the call's own scope writes this, so it can be read without the lock afterward.
@@ -23,10 +23,13 @@ public final class HandlerSends {
   /** A send can end before it is counted, so this can be negative while the handler runs. */
   private int pending;
 
+  /** Whether a handler that has sent something has returned. */
+  private boolean returned;
+
   private @Nullable CompletableFuture<Void> ended;
 
-  /** The failed sends whose errors nobody had received when they ended. */
-  private List<SendFuture<?>> failed = List.of();
+  /** The failed sends whose errors the handler had not received when they ended. */
+  private List<HandlerSend> failed = List.of();
 
   /** The error that fails the call, once that is certain. */
   private @Nullable RuntimeException error;
@@ -36,26 +39,30 @@ public final class HandlerSends {
 
   /** Runs the handler, and adopts the sends that it starts on this thread. */
   public void collect(Interceptor.Step handler) throws Exception {
-    ScopedValue.where(CURRENT, this)
-        .call(
-            () -> {
-              handler.run();
-              return null;
-            });
+    try {
+      ScopedValue.where(CURRENT, this)
+          .call(
+              () -> {
+                handler.run();
+                return null;
+              });
+    } finally {
+      if (used) {
+        synchronized (this) {
+          returned = true;
+        }
+      }
+    }
   }
 
   static @Nullable HandlerSends current() {
     return CURRENT.isBound() ? CURRENT.get() : null;
   }
 
-  /** Fails this thread's handler call, if any, because a deferred send could not be started. */
-  public static void failCurrent(RuntimeException failure) {
-    HandlerSends call = current();
-    if (call != null) {
-      synchronized (call) {
-        call.used = true;
-        call.error = failure;
-      }
+  /** Runs the action unless the handler has returned. */
+  synchronized void whileRunning(Runnable action) {
+    if (!returned) {
+      action.run();
     }
   }
 
@@ -64,10 +71,10 @@ public final class HandlerSends {
     pending++;
   }
 
-  void sendEnded(SendFuture<?> send) {
+  void sendEnded(HandlerSend send) {
     CompletableFuture<Void> all;
     synchronized (this) {
-      SendException failure = send.unreceivedFailure();
+      RuntimeException failure = send.unhandledFailure();
       if (failure != null && failed.size() == FAILED_MAX) {
         error = failure;
       } else if (failure != null) {
@@ -97,7 +104,7 @@ public final class HandlerSends {
     }
   }
 
-  /** Returns whether a send has failed, and the application has not received its error. */
+  /** Returns whether a send has failed, and the handler did not receive its error in time. */
   public boolean hasFailed() {
     return used && firstFailure() != null;
   }
@@ -116,7 +123,7 @@ public final class HandlerSends {
 
   private synchronized @Nullable RuntimeException firstFailure() {
     for (int i = 0; error == null && i < failed.size(); i++) {
-      error = failed.get(i).unreceivedFailure();
+      error = failed.get(i).unhandledFailure();
     }
     return error;
   }

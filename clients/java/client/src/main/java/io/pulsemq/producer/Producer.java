@@ -35,8 +35,12 @@ import org.jspecify.annotations.Nullable;
  * whenComplete} or {@code exceptionally} on the send's future or on a stage created from it.
  * Passing the future to another stage, as {@code allOf} does, is not enough.
  *
+ * <p>If the JVM exits before the client is closed, producers get 5 seconds to flush, and report
+ * lost messages on standard error. If your own shutdown hook sends a message, wait for it.
+ *
  * <p>A send on the thread of a consumer's or worker's handler belongs to that call. The call's
- * message is acked once the send is stored, and an error that nobody receives fails the call.
+ * message is acked once the send is stored, and a failed send fails the call unless the handler
+ * received its error before it returned. A callback on a send that is still pending doesn't count.
  */
 public class Producer implements AutoCloseable {
   private static final Duration EXPIRY_INTERVAL = Duration.ofMillis(100);
@@ -227,7 +231,7 @@ public class Producer implements AutoCloseable {
     HandlerSends call = HandlerSends.current();
     var result = buffer.newFuture(call);
     ProducerRecord intercepted = context.cluster().settings().interceptor().onSend(record, result);
-    result.forgetReceivers();
+    result.handToApplication();
     try {
       if (buffer.add(intercepted, result, wait)) {
         context.loop().execute(this::drain);

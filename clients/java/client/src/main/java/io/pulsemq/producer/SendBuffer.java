@@ -90,9 +90,7 @@ final class SendBuffer {
   }
 
   SendFuture<SendResult> newFuture(@Nullable HandlerSends call) {
-    return call == null
-        ? new SendFuture<>(results, null)
-        : new SendFuture.InHandler<>(results, call);
+    return call == null ? new SendFuture<>(results, null) : new HandlerSend(results, call);
   }
 
   /** Takes a record; true if the producer's thread has to be told. */

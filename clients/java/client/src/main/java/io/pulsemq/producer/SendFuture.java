@@ -24,30 +24,16 @@ import org.jspecify.annotations.Nullable;
  * fails, because the callback is blocking the thread that completes sends.
  *
  * <p>Each method that gives the application a failure marks the send's result as received, so that
- * a flush does not report it again.
+ * a flush does not report it again. It also calls {@link #delivered} when it hands the failure
+ * over, because a handler's send fails its call unless that happens before the handler returns.
  */
-sealed class SendFuture<T> extends OrderedFuture<T> {
+sealed class SendFuture<T> extends OrderedFuture<T> permits HandlerSend, DeferredSend {
   private static final Logger LOG = ClientLogger.of(Producer.class);
   private static final Exception TIMER_CANCELED = new CompletionException(null);
 
   // A failing send and its receiver each set their field and then read the other, so one sees both.
   private volatile boolean received;
   private volatile boolean counted;
-
-  /** The future of a handler's send. Other sends don't pay for its field. */
-  static final class InHandler<T> extends SendFuture<T> {
-    private final HandlerSends call;
-
-    InHandler(CallbackThread callbacks, HandlerSends call) {
-      super(callbacks, null);
-      this.call = call;
-    }
-
-    @Override
-    void ended() {
-      call.sendEnded(this);
-    }
-  }
 
   SendFuture(CallbackThread callbacks, @Nullable OrderedFuture<?> source) {
     super(callbacks, source);
@@ -60,6 +46,7 @@ sealed class SendFuture<T> extends OrderedFuture<T> {
 
   @Override
   protected void await(long nanos) throws InterruptedException {
+    send().beforeWait();
     if (callbacks.isCurrent() && !isDone() && !source.isDone()) {
       var failure =
           new IllegalStateException(
@@ -82,41 +69,107 @@ sealed class SendFuture<T> extends OrderedFuture<T> {
     }
   }
 
+  /** Returns the future of the send itself. The next six methods are called only on that one. */
+  final SendFuture<?> send() {
+    return (SendFuture<?>) source;
+  }
+
   /** Runs once, after the send's callbacks. The application can't trigger it with a timeout. */
   void ended() {}
 
-  @Nullable SendException unreceivedFailure() {
-    return !received && failure() instanceof SendException failure ? failure : null;
-  }
+  /** Runs before a thread waits for this send or one of its stages. */
+  void beforeWait() {}
 
   /** Ignores the callbacks so far, because an interceptor's are not the application's. */
-  void forgetReceivers() {
+  void handToApplication() {
     if (received) {
       received = false;
     }
   }
 
-  /** Marks the send's result as received, and returns whether it already was. */
-  boolean receive() {
-    SendFuture<?> send = (SendFuture<?>) source;
-    boolean before = send.received;
-    send.received = true;
-    if (send.counted && send.failure() instanceof SendException failure) {
+  /** Returns whether the callbacks that are added now have to call {@link #delivered}. */
+  boolean tracksDelivery() {
+    return false;
+  }
+
+  /** Notes that the application gets this exception from the send or one of its stages. */
+  void delivered(Throwable thrown) {}
+
+  void setReceived(boolean value) {
+    received = value;
+    if (value && counted && failure() instanceof SendException failure) {
       SendFailures.Tally tally = Objects.requireNonNull(failure.tally);
       synchronized (tally.lock()) {
-        if (send.counted) {
-          send.counted = false;
+        if (counted) {
+          counted = false;
           tally.remove();
         }
       }
     }
+  }
+
+  /** Marks the send's result as received, and returns whether it already was. */
+  final boolean receive() {
+    boolean before = send().received;
+    send().setReceived(true);
     return before;
+  }
+
+  final boolean isReceived() {
+    return send().received;
+  }
+
+  private void deliver(@Nullable Throwable thrown) {
+    if (thrown != null) {
+      send().delivered(thrown);
+    }
+  }
+
+  private BiConsumer<? super T, ? super Throwable> receivingConsumer(
+      BiConsumer<? super T, ? super Throwable> callback) {
+    receive();
+    if (!send().tracksDelivery()) {
+      return callback;
+    }
+    return (value, thrown) -> {
+      deliver(thrown);
+      callback.accept(value, thrown);
+    };
+  }
+
+  private <U> BiFunction<? super T, Throwable, ? extends U> receivingFunction(
+      BiFunction<? super T, Throwable, ? extends U> callback) {
+    receive();
+    if (!send().tracksDelivery()) {
+      return callback;
+    }
+    return (value, thrown) -> {
+      deliver(thrown);
+      return callback.apply(value, thrown);
+    };
+  }
+
+  private <U> Function<Throwable, ? extends U> receivingFallback(
+      Function<Throwable, ? extends U> callback) {
+    receive();
+    if (!send().tracksDelivery()) {
+      return callback;
+    }
+    return thrown -> {
+      deliver(thrown);
+      return callback.apply(thrown);
+    };
   }
 
   @Override
   public T join() {
     receive();
-    return super.join();
+    try {
+      return super.join();
+    } catch (CompletionException e) {
+      deliver(e);
+      throw e;
+    }
   }
 
   @Override
@@ -124,8 +177,11 @@ sealed class SendFuture<T> extends OrderedFuture<T> {
     boolean before = receive();
     try {
       return super.get();
+    } catch (ExecutionException e) {
+      deliver(e);
+      throw e;
     } catch (InterruptedException e) {
-      ((SendFuture<?>) source).received = before;
+      send().setReceived(before);
       throw e;
     }
   }
@@ -136,8 +192,11 @@ sealed class SendFuture<T> extends OrderedFuture<T> {
     boolean before = receive();
     try {
       return super.get(timeout, unit);
+    } catch (ExecutionException e) {
+      deliver(e);
+      throw e;
     } catch (InterruptedException | TimeoutException e) {
-      ((SendFuture<?>) source).received = before;
+      send().setReceived(before);
       throw e;
     }
   }
@@ -147,6 +206,7 @@ sealed class SendFuture<T> extends OrderedFuture<T> {
     boolean failed = super.isCompletedExceptionally();
     if (failed) {
       receive();
+      deliver(isCancelled() ? null : super.exceptionNow());
     }
     return failed;
   }
@@ -179,85 +239,74 @@ sealed class SendFuture<T> extends OrderedFuture<T> {
   public Throwable exceptionNow() {
     Throwable failure = super.exceptionNow();
     receive();
+    deliver(failure);
     return failure;
   }
 
   @Override
   public CompletableFuture<T> whenComplete(BiConsumer<? super T, ? super Throwable> callback) {
-    receive();
-    return super.whenComplete(callback);
+    return super.whenComplete(receivingConsumer(callback));
   }
 
   @Override
   public CompletableFuture<T> whenCompleteAsync(BiConsumer<? super T, ? super Throwable> callback) {
-    receive();
-    return super.whenCompleteAsync(callback);
+    return super.whenCompleteAsync(receivingConsumer(callback));
   }
 
   @Override
   public CompletableFuture<T> whenCompleteAsync(
       BiConsumer<? super T, ? super Throwable> callback, Executor executor) {
-    receive();
-    return super.whenCompleteAsync(callback, executor);
+    return super.whenCompleteAsync(receivingConsumer(callback), executor);
   }
 
   @Override
   public <U> CompletableFuture<U> handle(BiFunction<? super T, Throwable, ? extends U> callback) {
-    receive();
-    return super.handle(callback);
+    return super.handle(receivingFunction(callback));
   }
 
   @Override
   public <U> CompletableFuture<U> handleAsync(
       BiFunction<? super T, Throwable, ? extends U> callback) {
-    receive();
-    return super.handleAsync(callback);
+    return super.handleAsync(receivingFunction(callback));
   }
 
   @Override
   public <U> CompletableFuture<U> handleAsync(
       BiFunction<? super T, Throwable, ? extends U> callback, Executor executor) {
-    receive();
-    return super.handleAsync(callback, executor);
+    return super.handleAsync(receivingFunction(callback), executor);
   }
 
   @Override
   public CompletableFuture<T> exceptionally(Function<Throwable, ? extends T> callback) {
-    receive();
-    return super.exceptionally(callback);
+    return super.exceptionally(receivingFallback(callback));
   }
 
   @Override
   public CompletableFuture<T> exceptionallyAsync(Function<Throwable, ? extends T> callback) {
-    receive();
-    return super.exceptionallyAsync(callback);
+    return super.exceptionallyAsync(receivingFallback(callback));
   }
 
   @Override
   public CompletableFuture<T> exceptionallyAsync(
       Function<Throwable, ? extends T> callback, Executor executor) {
-    receive();
-    return super.exceptionallyAsync(callback, executor);
+    return super.exceptionallyAsync(receivingFallback(callback), executor);
   }
 
   @Override
   public CompletableFuture<T> exceptionallyCompose(
       Function<Throwable, ? extends CompletionStage<T>> callback) {
-    receive();
-    return super.exceptionallyCompose(callback);
+    return super.exceptionallyCompose(receivingFallback(callback));
   }
 
   @Override
   public CompletableFuture<T> exceptionallyComposeAsync(
       Function<Throwable, ? extends CompletionStage<T>> callback) {
-    receive();
-    return super.exceptionallyComposeAsync(callback);
+    return super.exceptionallyComposeAsync(receivingFallback(callback));
   }
 
   @Override
   public CompletableFuture<T> exceptionallyComposeAsync(
       Function<Throwable, ? extends CompletionStage<T>> callback, Executor executor) {
-    receive();
-    return super.exceptionallyComposeAsync(callback, executor);
+    return super.exceptionallyComposeAsync(receivingFallback(callback), executor);
   }
 }

@@ -10,6 +10,7 @@ import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollErrors;
 import io.pulsemq.internal.Unfinished;
+import io.pulsemq.internal.UnfinishedBackoff;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Settlement;
 import java.lang.System.Logger;
@@ -42,6 +43,7 @@ final class Inbox {
   private final Deque<QueueMessage> waiting = new ArrayDeque<>();
   private final Set<QueueMessage> working = new HashSet<>();
   private final PollErrors errors = new PollErrors();
+  private final UnfinishedBackoff unfinished = new UnfinishedBackoff();
   private Deadline sessionEnd = Deadline.never();
 
   /** The threads that wait in a poll. They are parked, because the monitor is notified often. */
@@ -238,6 +240,7 @@ final class Inbox {
   /** Nacks a job that a loop moves past without an outcome, and throws if that is a mistake. */
   synchronized void requireSettled(QueueMessage message) {
     if (message.outcome != null || message.transaction != null || message.abortReason != null) {
+      unfinished.reset();
       finish(message, null);
       return;
     }
@@ -249,8 +252,14 @@ final class Inbox {
             "Add job.ack() after your work, or use worker.handle()");
     finish(message, error.getMessage());
     if (!message.lossLogged && !errors.hasEnded()) {
+      unfinished.failed(error);
       throw error;
     }
+  }
+
+  /** Delays a loop's next read if the loop keeps failing with UNFINISHED. */
+  synchronized void awaitBackoff(Deadline deadline) {
+    unfinished.await(this, deadline, errors);
   }
 
   /** Releases a job, unless the application or a transaction has decided its outcome. */
@@ -422,7 +431,8 @@ final class Inbox {
       QueueMessage message = each.next();
       if (message.handleBy.passed()) {
         each.remove();
-        timeOut(message);
+        message.timedOut = true;
+        expiring.add(message);
       } else if (message.renewAt.passed() && !message.held && !message.settler.disconnected) {
         extend(message, message.lease);
       }
@@ -431,6 +441,7 @@ final class Inbox {
       QueueMessage message = each.next();
       if (message.interruptAt.passed()) {
         each.remove();
+        warnOfLoss(message, "it outlasted the handleTimeout of " + settings.handleTimeout());
         interrupt(message);
       } else if (message.call != null
           && message.renewAt.passed()
@@ -447,12 +458,6 @@ final class Inbox {
     message.renewAt = message.interruptAt;
     message.settler.add(
         message.record().offset(), message.attempt(), Settlement.EXTEND, length, "");
-  }
-
-  private void timeOut(QueueMessage message) {
-    warnOfLoss(message, "it outlasted the handleTimeout of " + settings.handleTimeout());
-    message.timedOut = true;
-    expiring.add(message);
   }
 
   private void interrupt(QueueMessage message) {

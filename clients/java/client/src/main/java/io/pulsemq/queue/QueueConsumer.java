@@ -115,6 +115,7 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
           if (!atHand.isEmpty()) {
             member.inbox.requireSettled(atHand.removeLast());
           }
+          member.inbox.awaitBackoff(Deadline.after(timeout));
           atHand.addAll(poll(max, timeout));
           atHand.forEach(message -> message.inLoop = true);
           return atHand;
@@ -129,7 +130,7 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
    * assertion also closes the consumer, and this method throws.
    *
    * <p>The ack waits until the messages that the handler sent are stored, but the next job doesn't.
-   * If a send fails and the application hasn't received its error, the job is nacked.
+   * If a send fails, the job is nacked, unless the handler received the error before it returned.
    *
    * @throws MqException if the group or a partition has rejected the worker permanently; the
    *     consumer is then closed. Temporary errors are only logged.

@@ -538,6 +538,7 @@ final class QueueMember implements Membership.Listener {
   void drain(Deadline deadline, boolean waitForApplication) {
     synchronized (inbox) {
       change(() -> closing = true);
+      sources.values().forEach(source -> source.settler.closing = true);
       inbox.end(QueueConsumer.closedError());
       if (waitForApplication) {
         deadline.awaitUninterruptibly(

@@ -63,6 +63,9 @@ final class Settler {
   /** Whether the worker has stopped leasing from the partition. Its acks are then not deferred. */
   private boolean stopped;
 
+  /** Whether the worker is closing. Its outcomes are then retried until the close's deadline. */
+  boolean closing;
+
   /** Whether new credit waits for the outcomes. They are then not deferrable. */
   boolean resuming;
 
@@ -287,7 +290,7 @@ final class Settler {
             || failure.code() == Code.OVERLOADED
             || failure.code() == Code.SHUTTING_DOWN
             || failure.code() == Code.NOT_LEADER;
-    if (!again || sent.stream().allMatch(outcome -> outcome.deadline.passed())) {
+    if (!again || !closing && sent.stream().allMatch(outcome -> outcome.deadline.passed())) {
       fail(sent, failure);
       slot.sent = List.of();
     } else if (connected && failure.code() != Code.OVERLOADED) {

@@ -46,6 +46,25 @@ class OpenRecordsTest {
     }
   }
 
+  @Test
+  void collectedMessagesWithGapsAreBoundedAndStayUncommitted() {
+    var progress = new GroupOffsets.Progress(null);
+    long end = 4L * GroupOffsets.COLLECTED_RANGES_MAX;
+    for (long at = 0; at < end; at += 2) {
+      progress.open.add(at, at + 1, 0, 0, 0);
+      progress.given = new Place(at + 1, 0);
+      progress.collect(at, at + 1);
+    }
+    assertThat(progress.toCommit().offset()).isZero();
+    int gaps = 0;
+    for (long at = 0; at < end - 1; at++) {
+      boolean covered = progress.collected.ceiling(at) == at;
+      assertThat(covered || at % 2 == 1).as("offset %s is covered", at).isTrue();
+      gaps += covered ? 0 : 1;
+    }
+    assertThat(gaps).isLessThan(GroupOffsets.COLLECTED_RANGES_MAX);
+  }
+
   private static void assertEqual(OpenRecords set, BitSet model, int step) {
     var actual = new BitSet();
     for (long at = set.ceiling(0); at < Long.MAX_VALUE; at = set.ceiling(at + 1)) {

@@ -43,4 +43,23 @@ class PingTest {
       pool.close();
     }
   }
+
+  @Test
+  void aShortTimeoutShortensOnlyTheDefaultKeepalive() {
+    assertThat(fitted(null)).isEqualTo(Duration.ofSeconds(2));
+    assertThat(fitted(Duration.ofSeconds(3))).isEqualTo(Duration.ofSeconds(3));
+  }
+
+  private static Duration fitted(Duration set) {
+    var pool =
+        new ConnectionPool(
+            new ClientSettings(
+                List.of(), false, "", HOUR, HOUR, set, null, null, false, null, null));
+    try {
+      pool.fitKeepalive(Lane.PRODUCE, Duration.ofSeconds(18));
+      return pool.keepalive(Lane.PRODUCE);
+    } finally {
+      pool.close();
+    }
+  }
 }

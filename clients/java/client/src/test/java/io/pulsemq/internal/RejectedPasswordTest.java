@@ -7,12 +7,14 @@ import io.pulsemq.Credentials;
 import io.pulsemq.MqClient;
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
+import io.pulsemq.Position;
 import io.pulsemq.consumer.PartitionException;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.Failure;
 import java.time.Duration;
 import java.util.List;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.Test;
 
 class RejectedPasswordTest {
@@ -51,6 +53,27 @@ class RejectedPasswordTest {
     var rotated = new MemberEndedException("g", failAt(30, WRONG));
     assertThat(RejectedPassword.isPermanent(first)).isFalse();
     assertThat(RejectedPassword.isPermanent(rotated)).isTrue();
+  }
+
+  @Test
+  void aConsumerWithoutAGroupStaysEnded() throws Exception {
+    failAt(0, WRONG);
+    Failure permanent = failAt(30, WRONG).details();
+    try (var fake = new FakeCluster();
+        var client = MqClient.connect(fake.address(1))) {
+      fake.on(Command.FETCH, request -> request.fail(permanent));
+      var partition = new Partition("t", 0);
+      var consumer = client.newConsumer().build();
+      Position start = Position.offset(0);
+      consumer.assign(List.of(partition), start);
+      List<ThrowingCallable> calls =
+          List.of(
+              () -> consumer.poll(1, Duration.ofMinutes(1)),
+              () -> consumer.seek(partition, start),
+              () -> consumer.assign(List.of(partition), start),
+              () -> consumer.poll(1, Duration.ZERO));
+      calls.forEach(call -> assertThatThrownBy(call).hasMessageContaining("consumer has stopped"));
+    }
   }
 
   @Test

@@ -145,7 +145,9 @@ final class GroupVerbs implements Adapter.Verbs {
   }
 
   private void handle(Request request) throws Exception {
-    Consumer<ConsumerRecord> forward = handling.forwarder(request);
+    Consumer<ConsumerRecord> send = handling.forwarder(request);
+    Consumer<ConsumerRecord> forward =
+        request.text("ack").equals("true") ? send.andThen(consumer::ack) : send;
     if (request.text("batches").equals("true")) {
       consumer.handleBatches(500, batch -> batch.forEach(forward));
     } else {

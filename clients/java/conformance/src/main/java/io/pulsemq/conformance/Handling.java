@@ -6,6 +6,7 @@ import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
 import java.util.Map;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /** The handler loop of a group or a worker, which runs on its own thread. */
@@ -41,10 +42,13 @@ final class Handling {
     return record -> {
       var sent = producer.send(ProducerRecord.of(request.text("to"), record.value()));
       if (request.text("observe").equals("true")) {
+        request
+            .duration("give_up_after")
+            .ifPresent(limit -> sent.orTimeout(limit.toMillis(), TimeUnit.MILLISECONDS));
         try {
           sent.join();
         } catch (CompletionException expected) {
-          // The handler has received the error, and succeeds anyway.
+          // The handler has received the error or given up, and returns normally.
         }
       }
     };

@@ -1,6 +1,6 @@
 package io.pulsemq.spring;
 
-import io.pulsemq.producer.HandlerSends;
+import io.pulsemq.producer.DeferredSend;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.SendResult;
 import java.util.Collections;
@@ -8,9 +8,6 @@ import java.util.IdentityHashMap;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
@@ -25,7 +22,7 @@ final class AfterCommitSend implements TransactionSynchronization {
 
   private final ProducerRecord record;
   private final Function<ProducerRecord, CompletableFuture<SendResult>> send;
-  private final CompletableFuture<SendResult> result = new Result<>();
+  private final DeferredSend result = new DeferredSend(this::rejectDeadlock);
 
   /** Rolling back to one of these keeps the message, because it was sent before them. */
   private final Set<Object> laterSavepoints = Collections.newSetFromMap(new IdentityHashMap<>());
@@ -80,22 +77,10 @@ final class AfterCommitSend implements TransactionSynchronization {
       discard("the outcome of the transaction is unknown");
     } else if (!result.isDone()) {
       try {
-        CompletableFuture<SendResult> sent = send.apply(record);
-        // A callback on the send itself would keep a flush from reporting its failure.
-        CompletableFuture.allOf(sent).whenComplete((done, failure) -> complete(sent, failure));
+        result.start(() -> send.apply(record));
       } catch (RuntimeException e) {
         LOG.error("a message for " + record.topic() + " was not sent after the commit", e);
-        HandlerSends.failCurrent(e);
-        result.completeExceptionally(e);
       }
-    }
-  }
-
-  private void complete(CompletableFuture<SendResult> sent, @Nullable Throwable failure) {
-    if (failure == null) {
-      result.complete(sent.resultNow());
-    } else {
-      result.completeExceptionally(failure.getCause());
     }
   }
 
@@ -104,36 +89,10 @@ final class AfterCommitSend implements TransactionSynchronization {
     result.completeExceptionally(new CancellationException("the message was not sent: " + reason));
   }
 
-  /** A future that throws instead of blocking the transaction that it depends on. */
-  private final class Result<T> extends CompletableFuture<T> {
-    @Override
-    public <U> CompletableFuture<U> newIncompleteFuture() {
-      return new Result<>();
-    }
-
-    @Override
-    public T join() {
-      rejectDeadlock();
-      return super.join();
-    }
-
-    @Override
-    public T get() throws InterruptedException, ExecutionException {
-      rejectDeadlock();
-      return super.get();
-    }
-
-    @Override
-    public T get(long timeout, TimeUnit unit)
-        throws InterruptedException, ExecutionException, TimeoutException {
-      rejectDeadlock();
-      return super.get(timeout, unit);
-    }
-
-    private void rejectDeadlock() {
-      Assert.state(
-          owner != Thread.currentThread(),
-          "the message is sent after the commit: wait for its result outside the transaction");
-    }
+  /** Throws instead of blocking the transaction that the message waits for. */
+  private void rejectDeadlock() {
+    Assert.state(
+        owner != Thread.currentThread(),
+        "the message is sent after the commit: wait for its result outside the transaction");
   }
 }

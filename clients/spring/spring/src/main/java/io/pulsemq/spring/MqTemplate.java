@@ -25,7 +25,8 @@ import org.springframework.util.Assert;
  * so callbacks should not block. Waiting for another send in a callback throws.
  *
  * <p>A send on a listener's thread belongs to that call. The listener's message is acknowledged
- * once the send is stored, and an error that nobody receives goes to the error handler.
+ * once the send is stored. Its error goes to the error handler, unless the listener received it
+ * before it returned.
  */
 public class MqTemplate {
   private static final Set<String> KAFKA_RECORDS =
@@ -101,8 +102,8 @@ public class MqTemplate {
    * discards it on a rollback. Without a transaction, it sends immediately. It needs spring-tx.
    *
    * <p>The future of a discarded message is canceled. Waiting for a future inside its transaction
-   * throws. The send is not atomic with the commit: a crash between the two loses the message. A
-   * failed send also fails the next {@link #flush}, even if you handle its future.
+   * throws. The send is not atomic with the commit: a crash between the two loses the message.
+   * Reactive transactions are not supported.
    */
   public MqTemplate afterCommit() {
     MqTemplate sender = this;

@@ -3,15 +3,20 @@ package io.pulsemq.spring;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.pulsemq.Position;
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.producer.FlushException;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.spring.listener.MqErrorHandler;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.mockito.Mockito;
 import org.springframework.transaction.SavepointManager;
 import org.springframework.transaction.TransactionDefinition;
@@ -115,6 +120,45 @@ class AfterCommitTest extends BrokerFixture {
           status.rollbackToSavepoint(savepoint);
         });
     assertThat(stored()).containsExactly("before the savepoint");
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {true, false})
+  void aFailedSendFailsItsListenerUnlessTheListenerReceivedTheError(boolean waits) {
+    properties.setErrorHandler((delivery, failure) -> new MqErrorHandler.Reject());
+    String out = topic + ".out";
+    client.admin().createTopic(out, 1);
+    var released = new CompletableFuture<Integer>();
+    Producer held = client.newProducer().partitioner((key, count) -> released.join()).build();
+    MqTemplate failing = new MqTemplate(held, converter).afterCommit();
+    // A transaction stores both messages in one batch, so that one poll returns them.
+    client.transact(tx -> List.of("a", "b").forEach(text -> tx.send(topic, text)));
+    listen(
+        false,
+        text -> {
+          if (text.equals("b")) {
+            released.completeExceptionally(new IllegalStateException("no partition"));
+            return;
+          }
+          var handled =
+              transaction.execute(tx -> failing.send(out, "key", text).exceptionally(e -> null));
+          if (waits) {
+            released.completeExceptionally(new IllegalStateException("no partition"));
+            handled.join();
+          }
+        });
+    eventually(() -> committed() >= 2);
+    assertThat(BROKER.messages(topic + ".dead")).hasSize(waits ? 0 : 1);
+    held.flush();
+  }
+
+  @Test
+  void aFlushReportsOnlyTheErrorsThatNobodyReceived() {
+    transaction.executeWithoutResult(tx -> template.afterCommit().send("missing", "ignored"));
+    assertThatThrownBy(template::flush).isInstanceOf(FlushException.class);
+    transaction.executeWithoutResult(
+        tx -> template.afterCommit().send("missing", "handled").exceptionally(error -> null));
+    template.flush();
   }
 
   @Test
