@@ -90,7 +90,9 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    * <p>Ack every message before the next poll. Otherwise that poll fails with {@code UNFINISHED},
    * and the one after it returns the message again. To ack later, see {@link Builder#autoMark}.
    *
-   * @throws PartitionException if one partition failed; the others are still being read
+   * @throws PartitionException if one partition failed; the others are still being read. If
+   *     retention has deleted unread messages, the offset after the gap is committed first, unless
+   *     an earlier message is unfinished.
    * @throws MqException if the group rejected the consumer; unless the error is {@linkplain
    *     MqException#temporary temporary}, the consumer has left and every later poll also throws
    */

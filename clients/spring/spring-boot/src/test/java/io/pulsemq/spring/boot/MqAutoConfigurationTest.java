@@ -293,8 +293,8 @@ class MqAutoConfigurationTest {
   }
 
   @Test
-  void everyPropertyHasMetadataAndIsInTheReadme() throws IOException {
-    String readme = Files.readString(Path.of("../README.md"));
+  void everyPropertyHasMetadataAndIsInTheReference() throws IOException {
+    String reference = Files.readString(Path.of("../reference.md"));
     JsonNode metadata =
         JsonMapper.shared()
             .readTree(Path.of("target/classes/META-INF/spring-configuration-metadata.json"));
@@ -303,7 +303,7 @@ class MqAutoConfigurationTest {
         .allSatisfy(
             property -> {
               assertThat(property.has("description")).isTrue();
-              assertThat(readme).contains("`" + property.get("name").asString() + "`");
+              assertThat(reference).contains("`" + property.get("name").asString() + "`");
             });
   }
 }
