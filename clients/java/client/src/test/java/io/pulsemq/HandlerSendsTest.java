@@ -23,6 +23,7 @@ import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Named;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -314,8 +315,8 @@ class HandlerSendsTest extends GroupFixture {
   }
 
   @ParameterizedTest
-  @ValueSource(booleans = {true, false})
-  void aSeekLeavesAnEarlierMessageToItsSends(boolean stored) throws Exception {
+  @CsvSource({"true,false", "false,false", "true,true", "false,true"})
+  void aSeekLeavesAnEarlierMessageToItsSends(boolean stored, boolean backFirst) throws Exception {
     send(0, "a", "b");
     Producer held = heldProducer();
     GroupConsumer consumer = group().build();
@@ -330,6 +331,9 @@ class HandlerSendsTest extends GroupFixture {
             return;
           }
           if (calls.getCount() == 2) {
+            if (backFirst) {
+              consumer.seek(record.partition(), Position.offset(0));
+            }
             consumer.seek(record.partition(), Position.offset(1));
           }
           calls.countDown();

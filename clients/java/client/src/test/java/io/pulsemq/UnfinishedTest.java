@@ -76,26 +76,16 @@ class UnfinishedTest {
   }
 
   /** The first error has no backoff, and the next five have at least 10, 20, 40, 80 and 160 ms. */
-  private static void assertBacksOff(Runnable readWithoutAck) {
-    readWithoutAck.run();
-    long start = System.nanoTime();
-    for (int i = 0; i < 6; i++) {
-      assertThatThrownBy(readWithoutAck::run).hasMessageContaining("was not acked");
-      readWithoutAck.run();
-    }
-    assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofMillis(310));
-  }
-
   @Test
   void aGroupLoopThatCatchesTheErrorDoesNotSpin() {
     GroupConsumer consumer = client.groupConsumer(topic, topic);
-    assertBacksOff(() -> consumer.poll(1, TIMEOUT));
-  }
-
-  @Test
-  void aWorkerLoopThatCatchesTheErrorDoesNotSpin() {
-    Stream.of("d", "e", "f", "g").forEach(value -> client.producer(topic).send(value).join());
-    assertBacksOff(client.queueConsumer(topic, topic).iterator()::next);
+    consumer.poll(1, TIMEOUT);
+    long start = System.nanoTime();
+    for (int i = 0; i < 6; i++) {
+      assertUnfinished(() -> consumer.poll(1, TIMEOUT), "consumer.ack(record)");
+      consumer.poll(1, TIMEOUT);
+    }
+    assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofMillis(310));
   }
 
   @Test

@@ -247,7 +247,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
    */
   public void commit() {
     handout.awaitReturnedCalls();
-    var covered = handout.beginCommit(!member.isCurrentThread());
+    boolean inListener = member.isCurrentThread();
+    var covered = handout.beginCommit(!inListener);
     offsets.ackCollected();
     storeFinished();
     if (handout.lostUncommitted(covered)) {
@@ -260,7 +261,9 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
           Code.INVALID_TRANSACTION_STATE,
           "cannot commit " + blocked + ": a transaction is open or did not commit");
     }
-    handout.failIfLoopLeftOpen();
+    if (!inListener) {
+      handout.failIfLoopLeftOpen();
+    }
   }
 
   /**
@@ -487,8 +490,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
      * Pass false for manual mode, in which you can poll again before you ack, as with threads or a
      * bulk writer. A poll then fails with {@code UNFINISHED} only if a message has been unfinished
      * for the {@linkplain #pollInterval poll interval}. In manual mode, a handler's success is
-     * committed only after you ack its message or call {@link GroupConsumer#commit}. If a partition's
-     * collected messages have more than 16,384 gaps between them, you must commit.
+     * committed only after you ack its message or call {@link GroupConsumer#commit}. If a
+     * partition's collected messages have more than 16,384 gaps between them, you must commit.
      *
      * <p>A rebalance waits for the acks, unless you override {@link RebalanceListener#onRevoked}
      * and finish the messages there.

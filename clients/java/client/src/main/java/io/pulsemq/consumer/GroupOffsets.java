@@ -89,6 +89,12 @@ final class GroupOffsets {
     /** The handler calls that have returned, and wait for their sends. The oldest is first. */
     final SequencedSet<HandlerCalls.Call> sending = new LinkedHashSet<>();
 
+    /**
+     * The first open offset of each such call at the time of a seek. No commit passes it until the
+     * call ends, even if the seek has delivered its records to another call.
+     */
+    final Map<HandlerCalls.Call, Long> heldThroughSeek = new HashMap<>();
+
     /** The lowest offset that was handed out. */
     long firstGiven = Long.MAX_VALUE;
 
@@ -149,6 +155,7 @@ final class GroupOffsets {
     /** Works like {@link #finish}, but the consumer doesn't commit the records by itself. */
     void collect(long base, long next) {
       if (!acks.rewind && open.ceiling(base) < next) {
+        collected.remove(base, next); // A merged range may cover them already.
         open.transfer(base, next, collected);
         collected.limitRanges(COLLECTED_RANGES_MAX);
         noteFinished();
@@ -168,6 +175,9 @@ final class GroupOffsets {
       Place done = processed();
       boolean reached = done.offset() >= gapStart || given.offset() < 0 && !moved;
       Place end = reached && gapEnd.offset() > done.offset() ? gapEnd : done;
+      for (long held : heldThroughSeek.values()) {
+        end = held < end.offset() ? Place.at(held) : end;
+      }
       return collected.hasBelow(end.offset()) ? collected.first() : end;
     }
 
@@ -181,7 +191,8 @@ final class GroupOffsets {
     }
 
     private boolean isIdle() {
-      return !acks.blocked() && !needsCommit() && open.isEmpty() && collected.isEmpty();
+      boolean waiting = acks.blocked() || !heldThroughSeek.isEmpty();
+      return !waiting && !needsCommit() && open.isEmpty() && collected.isEmpty();
     }
 
     boolean offline() {

@@ -154,6 +154,10 @@ final class HandlerLoop {
   private void sendsEnded(Call call, HandlerSends sends) {
     synchronized (fetcher) {
       handout.calls.endSending(call);
+      Long held = call.progress.heldThroughSeek.remove(call);
+      if (held != null && sends.hasFailed()) {
+        handout.positions.undoSeeks(call.progress, held);
+      }
       finish(call, sends);
       fetcher.notifyAll();
     }

@@ -4,7 +4,6 @@ import io.pulsemq.MqException;
 import io.pulsemq.consumer.GroupOffsets.Progress;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Unfinished;
-import io.pulsemq.internal.UnfinishedBackoff;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

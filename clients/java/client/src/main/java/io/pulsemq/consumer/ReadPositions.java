@@ -74,7 +74,7 @@ final class ReadPositions {
 
   /**
    * Moves a partition's position, and forgets its open records without finishing them. The records
-   * of handler calls that wait for their sends stay open, unless they come again.
+   * of handler calls that wait for their sends stay uncommitted until those calls end.
    */
   void seek(Partition partition, Position position) {
     synchronized (fetcher) {
@@ -86,7 +86,9 @@ final class ReadPositions {
         var kept = new OpenRecords();
         long keptEnd = Place.UNKNOWN.offset();
         for (HandlerCalls.Call call : progress.sending) {
-          if (call.acks == progress.acks && call.firstOffset < call.ownedEnd) {
+          long first = progress.open.ceiling(call.firstOffset);
+          if (call.acks == progress.acks && first < call.ownedEnd) {
+            progress.heldThroughSeek.putIfAbsent(call, first);
             call.acks = acks;
             progress.open.transfer(call.firstOffset, call.ownedEnd, kept);
             keptEnd = Math.max(keptEnd, call.ownedEnd);
@@ -104,6 +106,15 @@ final class ReadPositions {
   void giveBack(Progress progress, long base, long next) {
     long first = progress.open.ceiling(base);
     if (progress.isBusy() && first < next && offsets.isOwned(progress)) {
+      move(progress, Position.offset(first), first);
+    }
+  }
+
+  /** Delivers a partition again from an offset, wherever seeks have moved it since. */
+  void undoSeeks(Progress progress, long offset) {
+    long given = progress.given.offset();
+    long first = given < 0 ? offset : Math.min(offset, given);
+    if (offsets.isOwned(progress)) {
       move(progress, Position.offset(first), first);
     }
   }

@@ -10,7 +10,6 @@ import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollErrors;
 import io.pulsemq.internal.Unfinished;
-import io.pulsemq.internal.UnfinishedBackoff;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Settlement;
 import java.lang.System.Logger;
@@ -43,7 +42,6 @@ final class Inbox {
   private final Deque<QueueMessage> waiting = new ArrayDeque<>();
   private final Set<QueueMessage> working = new HashSet<>();
   private final PollErrors errors = new PollErrors();
-  private final UnfinishedBackoff unfinished = new UnfinishedBackoff();
   private Deadline sessionEnd = Deadline.never();
 
   /** The threads that wait in a poll. They are parked, because the monitor is notified often. */
@@ -240,7 +238,6 @@ final class Inbox {
   /** Nacks a job that a loop moves past without an outcome, and throws if that is a mistake. */
   synchronized void requireSettled(QueueMessage message) {
     if (message.outcome != null || message.transaction != null || message.abortReason != null) {
-      unfinished.reset();
       finish(message, null);
       return;
     }
@@ -252,14 +249,8 @@ final class Inbox {
             "Add job.ack() after your work, or use worker.handle()");
     finish(message, error.getMessage());
     if (!message.lossLogged && !errors.hasEnded()) {
-      unfinished.failed(error);
       throw error;
     }
-  }
-
-  /** Delays a loop's next read if the loop keeps failing with UNFINISHED. */
-  synchronized void awaitBackoff(Deadline deadline) {
-    unfinished.await(this, deadline, errors);
   }
 
   /** Releases a job, unless the application or a transaction has decided its outcome. */

@@ -115,7 +115,6 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
           if (!atHand.isEmpty()) {
             member.inbox.requireSettled(atHand.removeLast());
           }
-          member.inbox.awaitBackoff(Deadline.after(timeout));
           atHand.addAll(poll(max, timeout));
           atHand.forEach(message -> message.inLoop = true);
           return atHand;
