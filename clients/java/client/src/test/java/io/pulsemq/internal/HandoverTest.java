@@ -71,6 +71,8 @@ class HandoverTest {
     produce = expect(Command.PRODUCE, 2);
     takeOver.respond(noOffset(redirect(2, 2))::write);
     expect(Command.FETCH_OFFSETS, 2).respond(noOffset(OK)::write);
+    // The start's commit gets no response, so the close has something to commit.
+    expect(Command.COMMIT_OFFSET, 2);
 
     expect(Command.FETCH, 2).fail(redirect(1, 3));
     expect(Command.FETCH, 1);
