@@ -145,7 +145,7 @@ class WorkQueueTest {
     admin.growTopic(topic, 8);
     var expired = Deadline.after(Duration.ofHours(-1));
     ((Map<String, Topic>) field(metadata, "topics"))
-        .put(topic, new Topic(topic, old.id(), old.leaders(), old.metadataEpoch(), expired));
+        .put(topic, new Topic(topic, old.id(), old.leaders(), false, old.metadataEpoch(), expired));
     assertThat(producer.send("a", "job").join().partition().number()).isNotZero();
   }
 

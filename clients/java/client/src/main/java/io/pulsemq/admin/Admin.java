@@ -747,7 +747,6 @@ public class Admin {
         if (!e.retriable() || deadline.passed()) {
           throw e;
         }
-        cluster.widen();
         deadline.atMost(backoff.next(e)).sleep();
       }
     }

@@ -81,7 +81,7 @@ public final class AnyBroker {
     if (refusal == null) {
       return pool.any();
     }
-    List<Long> untried = pool.nodesBut(0).stream().filter(node -> !tried.contains(node)).toList();
+    List<Long> untried = pool.nodes().stream().filter(node -> !tried.contains(node)).toList();
     if (untried.isEmpty()) {
       tried.clear();
       return pool.any();
@@ -93,7 +93,7 @@ public final class AnyBroker {
 
   /** Asks for the other brokers, if the client knows only its seeds. */
   private void discoverBrokers() {
-    if (pool.nodesBut(0).isEmpty()) {
+    if (pool.nodes().isEmpty()) {
       var listed = metadata.ask(TopicSelection.NAMES, List.of(), ByteBuffer.allocate(0));
       deadline.atMost(DISCOVERY_TIMEOUT).sleep(listed.handle((response, failure) -> null));
     }

@@ -33,7 +33,7 @@ final class BrokerProbe {
   /** Returns a response as soon as half of the brokers have sent one, or throws. */
   MetadataResponse run(Deadline deadline) {
     query(pool.any());
-    pool.nodesBut(0).forEach(this::queryNode);
+    pool.nodes().forEach(this::queryNode);
     finishOne();
     try {
       return deadline.await(result);

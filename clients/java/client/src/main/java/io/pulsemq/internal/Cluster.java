@@ -62,7 +62,7 @@ public final class Cluster {
     this.settings = settings;
     pool = new ConnectionPool(settings);
     metadata = new Metadata(pool, declarations);
-    pool.every(Failover.TICK, new Failover(pool, metadata)::tick);
+    metadata.severalBrokers.thenRun(() -> LeaderWatch.start(pool, metadata));
   }
 
   /** The client's settings. */
@@ -136,11 +136,6 @@ public final class Cluster {
     return pool.any();
   }
 
-  /** Connects to one more broker, because the connected ones may be cut off from the others. */
-  public void widen() {
-    pool.widen();
-  }
-
   /** Asks any broker. */
   public <T> CompletableFuture<T> callAny(Call<T> call) {
     return any().thenCompose(connection -> connection.call(call));
@@ -188,10 +183,6 @@ public final class Cluster {
     }
     CompletableFuture<Void> dialedOrMoved = route.handle((connected, error) -> null);
     metadata.completeOnMove(partition, leader, dialedOrMoved);
-    metadata.suspectIfSlow(leader.node(), dialedOrMoved);
-    if (pool.mayBeDown(leader.node(), lane)) {
-      metadata.refreshWithout(leader.node(), topic.name());
-    }
     return dialedOrMoved.thenCompose(done -> route.isDone() ? route : leader(partition, lane));
   }
 

@@ -34,7 +34,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -69,11 +68,8 @@ public final class Connection {
           Code.SLOW_CONSUMER,
           Code.LOGIN_ENDED);
 
-  /** Counted by {@link Failover}. */
-  final AtomicInteger silentTicks = new AtomicInteger();
-
-  /** Whether data has arrived since the last tick of {@link Silence}. */
-  final AtomicBoolean wasHeard = new AtomicBoolean(true);
+  /** The metadata epoch that a {@link LeaderWatch} last got here, or 0 if that round failed. */
+  volatile long watchedEpoch;
 
   private final Address address;
 
@@ -143,9 +139,9 @@ public final class Connection {
     return !ended.isDone();
   }
 
-  /** Whether no request or subscription is waiting for the broker. */
-  boolean isIdle() {
-    return pending.isEmpty() && subscriptions.isEmpty();
+  /** Returns whether data has arrived since a time of {@link System#nanoTime}. */
+  boolean heardSince(long nanos) {
+    return heardNanos - nanos > 0;
   }
 
   /** Completes with the reason when the connection ends. */
@@ -208,6 +204,8 @@ public final class Connection {
       failPending();
     } else if (OUTSIDE_WINDOW.contains(call.command())) {
       outbox.addControl(frame);
+    } else if (call.command() == Command.METADATA && call.waitMillis() > 0) {
+      outbox.addWatch(frame);
     } else {
       outbox.addRequest(frame);
     }
@@ -283,8 +281,6 @@ public final class Connection {
             public int read(byte[] into, int offset, int length) throws IOException {
               int count = super.read(into, offset, length);
               heardNanos = System.nanoTime();
-              silentTicks.set(0);
-              wasHeard.set(true);
               downloading.set(true);
               return count;
             }

@@ -6,12 +6,13 @@ import static java.util.concurrent.CompletableFuture.failedFuture;
 import io.pulsemq.Credentials;
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
+import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.HelloResponse;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -31,8 +32,6 @@ final class ConnectionPool {
   private static final Duration KEEPALIVE_DEFAULT = Duration.ofSeconds(3);
   private static final Duration KEEPALIVE_MIN = Duration.ofSeconds(1);
 
-  final Silence silence = new Silence();
-
   private final ClientSettings settings;
   private final Loop supervisor = new Loop("keepalive", new Object());
   private final Map<Connection, Lane> open = new ConcurrentHashMap<>();
@@ -42,6 +41,9 @@ final class ConnectionPool {
   private final Map<Lane, Duration> keepalives = new ConcurrentHashMap<>();
   private final RejectedPassword rejected = new RejectedPassword();
   private boolean closed;
+
+  /** The error of the last sign-in, if the broker rejected the credentials. */
+  private volatile @Nullable MqException rejection;
 
   private record Key(long node, Lane lane) {}
 
@@ -74,11 +76,6 @@ final class ConnectionPool {
     keepalives.put(lane, Collections.min(List.of(keepalive(lane), fitting)));
   }
 
-  /** Runs a task until the pool is closed. */
-  void every(Duration period, Runnable task) {
-    supervisor.every(period, task);
-  }
-
   /** Runs a task later, unless the pool is closed by then. */
   void after(Duration delay, Runnable task) {
     supervisor.after(delay, task);
@@ -93,21 +90,14 @@ final class ConnectionPool {
     return open.keySet();
   }
 
-  synchronized List<Long> nodesBut(long node) {
-    return advertised.keySet().stream().filter(each -> each != node).toList();
+  synchronized List<Long> nodes() {
+    return List.copyOf(advertised.keySet());
   }
 
   synchronized void advertise(long node, Address address) {
     Address reached = answeredAt.get(node);
     boolean mapped = settings.portMapped() && reached != null && settings.seeds().contains(reached);
     advertised.put(node, mapped ? reached : address);
-  }
-
-  /** Connects to one more broker: the one that is asked may be cut off from the others. */
-  synchronized void widen() {
-    if (advertised.size() > 1) {
-      to(pick(List.copyOf(advertised.keySet())), Lane.PRODUCE);
-    }
   }
 
   /** Ends the reconnect backoff of a node that has become a leader, and so must be running. */
@@ -118,51 +108,42 @@ final class ConnectionPool {
     notifyAll();
   }
 
-  /** Returns whether a node that is being dialed has lost this connection, or has none at all. */
-  synchronized boolean mayBeDown(long node, Lane lane) {
-    return slot(node, lane).connection != null
-        || open().stream().noneMatch(each -> each.hello().nodeId() == node);
+  synchronized boolean isConnected(long node) {
+    return slot(node, Lane.PRODUCE).isOpen();
   }
 
-  /** Returns an open connection if there is one. A silent node is the last resort. */
+  /** Returns an open connection if there is one, preferably of the watch with the highest epoch. */
   synchronized CompletableFuture<Connection> any() {
-    List<Connection> responsive = connectedBut(silence.silent(open()));
-    List<Connection> usable = responsive.isEmpty() ? connectedBut(Set.of()) : responsive;
-    if (!usable.isEmpty()) {
-      return completedFuture(pick(usable));
-    }
-    widen(); // The first seed may be a node that has just sent this client away.
-    return to(ANY, Lane.PRODUCE);
-  }
-
-  /** Returns a connection to another node, preferably not a silent one. There must be another. */
-  synchronized CompletableFuture<Connection> anyBut(long node) {
-    if (node == ANY) {
-      return any();
-    }
-    Set<Long> avoided = new HashSet<>(silence.silent(open()));
-    avoided.add(node);
-    List<Connection> usable = connectedBut(avoided);
-    if (!usable.isEmpty()) {
-      return completedFuture(pick(usable));
-    }
-    List<Long> others = nodesBut(node);
-    List<Long> preferred = others.stream().filter(each -> !avoided.contains(each)).toList();
-    return to(pick(preferred.isEmpty() ? others : preferred), Lane.PRODUCE);
-  }
-
-  private List<Connection> connectedBut(Set<Long> avoided) {
-    List<Connection> connections = new ArrayList<>();
+    List<Connection> usable = new ArrayList<>();
     slots.forEach(
         (key, slot) -> {
-          if (!avoided.contains(key.node) && key.lane == Lane.PRODUCE && slot.isOpen()) {
-            connections.add(slot.connection);
+          if (key.lane == Lane.PRODUCE && slot.isOpen()) {
+            usable.add(slot.connection);
           }
         });
-    return connections;
+    if (usable.isEmpty()) {
+      return to(ANY, Lane.PRODUCE);
+    }
+    Collections.shuffle(usable);
+    return completedFuture(Collections.max(usable, Comparator.comparingLong(c -> c.watchedEpoch)));
   }
 
-  synchronized CompletableFuture<Connection> to(long node, Lane lane) {
+  /**
+   * Connects a watch. Only the application's own calls retry credentials that were rejected, and
+   * only they count toward a {@link RejectedPassword}.
+   */
+  synchronized CompletableFuture<Connection> forWatch(long node) {
+    MqException failure = rejection;
+    return failure == null || isConnected(node)
+        ? to(node, Lane.PRODUCE, true)
+        : failedFuture(failure);
+  }
+
+  CompletableFuture<Connection> to(long node, Lane lane) {
+    return to(node, lane, false);
+  }
+
+  private synchronized CompletableFuture<Connection> to(long node, Lane lane, boolean forWatch) {
     if (closed) {
       return failedFuture(Cluster.closedError());
     }
@@ -172,7 +153,7 @@ final class ConnectionPool {
     }
     if (slot.dialing == null) {
       Executor thread = task -> Loop.threads("connect").newThread(task).start();
-      slot.dialing = CompletableFuture.supplyAsync(() -> fill(slot, node, lane), thread);
+      slot.dialing = CompletableFuture.supplyAsync(() -> fill(slot, node, lane, forWatch), thread);
     }
     return slot.dialing;
   }
@@ -181,10 +162,10 @@ final class ConnectionPool {
     return slots.computeIfAbsent(new Key(node, lane), key -> new Slot());
   }
 
-  private Connection fill(Slot slot, long node, Lane lane) {
+  private Connection fill(Slot slot, long node, Lane lane, boolean forWatch) {
     try {
       slot.notBefore.await(this, () -> closed || slot.notBefore.passed());
-      Connection connection = dial(node, lane);
+      Connection connection = dial(node, lane, forWatch);
       slot.backoff.reset();
       return connection;
     } catch (MqException e) {
@@ -200,11 +181,11 @@ final class ConnectionPool {
     }
   }
 
-  private Connection dial(long node, Lane lane) {
+  private Connection dial(long node, Lane lane, boolean forWatch) {
     MqException failure = null;
     for (Address address : candidates(node)) {
       try {
-        return admit(signIn(address), node, lane);
+        return admit(signIn(address, forWatch), node, lane);
       } catch (MqException e) {
         // A refused login says more than an address where nobody listens.
         if (failure == null || failure.retriable()) {
@@ -218,15 +199,19 @@ final class ConnectionPool {
     throw node == ANY ? failure : DialErrors.ofNode(node, failure, reachedBefore(node));
   }
 
-  private Connection signIn(Address address) {
+  private Connection signIn(Address address, boolean forWatch) {
     try {
       Connection connection = Dialer.dial(address, settings);
+      rejection = null;
       rejected.accepted();
       return connection;
     } catch (MqException e) {
+      if (e.code() == Code.UNAUTHENTICATED) {
+        rejection = e;
+      }
       // Tokens and certificates are loaded again for each attempt, so only a password is fixed.
       boolean fixed = settings.credentials() instanceof Credentials.User;
-      throw fixed ? rejected.failed(e, System.nanoTime()) : e;
+      throw fixed && !forWatch ? rejected.failed(e, System.nanoTime()) : e;
     }
   }
 

@@ -3,7 +3,6 @@ package io.pulsemq.internal;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.pulsemq.MqException;
-import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
@@ -22,6 +21,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -31,20 +31,23 @@ import org.jspecify.annotations.Nullable;
 public final class Metadata {
   private static final Duration AGE_MAX = Duration.ofMinutes(1);
 
-  final Silence silence;
+  /** Completes when a broker has listed another one. */
+  final CompletableFuture<Void> severalBrokers = new CompletableFuture<>();
 
   private final ConnectionPool pool;
   private final Declarations declarations;
   private final Map<String, Topic> topics = new ConcurrentHashMap<>();
   private final Map<String, CompletableFuture<Topic>> asking = new ConcurrentHashMap<>();
-  private final Set<String> askingAnotherNode = ConcurrentHashMap.newKeySet();
   private final Map<Partition, Set<CompletableFuture<Void>>> waiters = new HashMap<>();
   private String clusterId = "";
+  private volatile List<Long> brokers = List.of();
+
+  /** No cached topic has missed a leader change up to this metadata epoch. */
+  private long readAt;
 
   Metadata(ConnectionPool pool, Declarations declarations) {
     this.pool = pool;
     this.declarations = declarations;
-    silence = pool.silence;
   }
 
   /** The topic as far as it is known, without waiting. Old knowledge is renewed meanwhile. */
@@ -98,68 +101,73 @@ public final class Metadata {
     return result;
   }
 
+  /** Returns the brokers in the latest response. */
+  List<Long> brokers() {
+    return brokers;
+  }
+
   /** Returns the known topics of which a broker leads a partition. */
-  List<String> ledBy(long node) {
+  List<Topic> ledBy(long node) {
     return topics.values().stream()
         .filter(topic -> topic.leaders().stream().anyMatch(leader -> leader.node() == node))
-        .map(Topic::name)
         .toList();
   }
 
-  /** Asks another broker about the topics of which this one is known to lead a partition. */
-  CompletableFuture<List<MetadataTopic>> refreshLedBy(long node, Connection other) {
-    return ask(other, TopicSelection.NAMES, ledBy(node), ByteBuffer.allocate(0))
-        .thenApply(
-            answer -> {
-              answer.topics().forEach(found -> store(found.name(), answer, found));
-              if (!answer.cursor().hasRemaining()) {
-                silence.polled(node, answer.metadataEpoch());
+  synchronized long readAt() {
+    return readAt;
+  }
+
+  /** Waits for a leader change after an epoch. The broker responds immediately if that is 0. */
+  CompletableFuture<MetadataResponse> watch(Connection broker, long epoch) {
+    var request = byId(List.of(), ByteBuffer.allocate(0)).withWatchEpoch(epoch);
+    return send(broker, request, epoch == 0 ? 0 : LeaderWatch.TIMEOUT.toMillis());
+  }
+
+  /** Refreshes the cached topics that are older than an epoch, from a broker that has it. */
+  CompletableFuture<Void> readTopics(Connection broker, long epoch) {
+    List<UUID> ids;
+    synchronized (this) {
+      readAt = Math.max(readAt, epoch); // before the requests, because a store may lower it
+      ids = topics.values().stream().filter(t -> t.metadataEpoch() < epoch).map(Topic::id).toList();
+    }
+    if (ids.isEmpty()) {
+      return completedFuture(null);
+    }
+    return readPages(broker, ids, ByteBuffer.allocate(0))
+        .orTimeout(LeaderWatch.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+        .whenComplete(
+            (done, error) -> {
+              synchronized (this) {
+                readAt = error == null ? readAt : 0;
               }
-              return answer.topics();
             });
   }
 
-  /** Refreshes a suspect's topics. If nothing has changed, that takes one small request. */
-  CompletableFuture<List<MetadataTopic>> pollAbout(long node) {
-    return pool.anyBut(node).thenCompose(other -> pollAbout(node, other));
-  }
-
-  private CompletableFuture<List<MetadataTopic>> pollAbout(long node, Connection other) {
-    return ask(other, TopicSelection.NAMES, List.of(), ByteBuffer.allocate(0))
+  /** Reads topics by ID, because a name could create a deleted topic again. */
+  private CompletableFuture<Void> readPages(Connection broker, List<UUID> ids, ByteBuffer cursor) {
+    return send(broker, byId(ids, cursor), 0)
         .thenCompose(
-            current ->
-                silence.wasPolled(node, current.metadataEpoch())
-                    ? completedFuture(List.of())
-                    : refreshLedBy(node, other));
+            page -> {
+              page.topics().forEach(found -> storeIfCached(page, found));
+              return page.cursor().hasRemaining()
+                  ? readPages(broker, ids, page.cursor())
+                  : completedFuture(null);
+            });
   }
 
-  /** Suspects a broker unless it accepts a connection within the failure timeout. */
-  void suspectIfSlow(long node, CompletableFuture<?> dialing) {
-    long timeout = silence.timeoutMillis();
-    if (timeout > 0) {
-      pool.after(
-          Duration.ofMillis(timeout),
-          () -> {
-            if (!dialing.isDone()) {
-              silence.suspect(node);
-            }
-          });
-    }
+  private static MetadataRequest byId(List<UUID> ids, ByteBuffer cursor) {
+    return new MetadataRequest(TopicSelection.IDS, List.of(), ids, cursor, 0);
   }
 
-  /** Refreshes a topic in the background, avoiding a node that may have stopped. */
-  void refreshWithout(long node, String name) {
-    if (!pool.nodesBut(node).isEmpty() && askingAnotherNode.add(name)) {
-      pool.anyBut(node)
-          .thenCompose(
-              other -> ask(other, TopicSelection.NAMES, List.of(name), ByteBuffer.allocate(0)))
-          .thenAccept(answer -> store(name, answer, answer.topics().get(0)))
-          .whenComplete((done, error) -> askingAnotherNode.remove(name));
+  /** Skips a topic that this client has changed, and so dropped, since it sent the request. */
+  private synchronized void storeIfCached(MetadataResponse page, MetadataTopic found) {
+    if (found.error().code() == Code.NONE.number && topics.containsKey(found.name())) {
+      store(found.name(), page, found);
     }
   }
 
   /** Drops a topic that this client has changed. */
-  public void forget(String name) {
+  public synchronized void forget(String name) {
     topics.remove(name);
     asking.remove(name);
   }
@@ -173,19 +181,19 @@ public final class Metadata {
   /** Asks this broker for one page. */
   public CompletableFuture<MetadataResponse> ask(
       Connection broker, int selection, List<String> names, ByteBuffer cursor) {
-    return send(broker, new MetadataRequest(selection, names, List.of(), cursor, 0));
+    return send(broker, new MetadataRequest(selection, names, List.of(), cursor, 0), 0);
   }
 
   /** Asks a broker for one page of all topics. A complete list needs a controller. */
   public CompletableFuture<MetadataResponse> list(
       Connection broker, ByteBuffer cursor, boolean complete) {
-    var request =
-        new MetadataRequest(TopicSelection.ALL, List.of(), List.of(), cursor, 0).withComplete(complete);
-    return send(broker, request);
+    var request = new MetadataRequest(TopicSelection.ALL, List.of(), List.of(), cursor, 0);
+    return send(broker, request.withComplete(complete), 0);
   }
 
-  private CompletableFuture<MetadataResponse> send(Connection broker, MetadataRequest request) {
-    var call = new Call<>(Command.METADATA, request::write, MetadataResponse::read);
+  private CompletableFuture<MetadataResponse> send(
+      Connection broker, MetadataRequest request, long waitMillis) {
+    var call = new Call<>(Command.METADATA, request::write, MetadataResponse::read, waitMillis);
     return broker
         .call(call)
         .thenApply(
@@ -193,7 +201,10 @@ public final class Metadata {
               for (MetadataBroker each : answer.brokers()) {
                 pool.advertise(each.nodeId(), new Address(each.host(), each.port()));
               }
-              silence.learn(answer.brokers().size() > 1 ? answer.failureTimeoutMs() : 0);
+              brokers = answer.brokers().stream().map(MetadataBroker::nodeId).toList();
+              if (answer.brokers().size() > 1) {
+                severalBrokers.complete(null);
+              }
               return answer;
             });
   }
@@ -216,14 +227,7 @@ public final class Metadata {
         }
         dropHint(partition, leader);
         completeOnMove(partition, leader, ready);
-        if (failure.kind() == Kind.CONNECTION || failure.code() == Code.NOT_LEADER) {
-          silence.suspect(leader.node());
-        }
-        if (failure.kind() == Kind.CONNECTION || failure.code() == Code.SHUTTING_DOWN) {
-          refreshWithout(leader.node(), partition.topic());
-        }
       }
-      pool.widen();
       refresh(partition.topic());
     }
     Duration pause = backoff.next("requests to " + partition, failure);
@@ -272,7 +276,7 @@ public final class Metadata {
       pool.advertise(hint.nodeId(), Address.parse(hint.address()));
     }
     setLeader(partition, hinted);
-    moved(partition, old, hinted);
+    moved(partition, hinted);
     return hinted;
   }
 
@@ -290,10 +294,7 @@ public final class Metadata {
     }
   }
 
-  private void moved(Partition partition, Topic.Leader previous, Topic.Leader leader) {
-    if (previous.node() != leader.node()) {
-      silence.demote(previous.node());
-    }
+  private void moved(Partition partition, Topic.Leader leader) {
     pool.endBackoff(leader.node());
     for (CompletableFuture<Void> waiter : waiters.getOrDefault(partition, Set.of())) {
       pool.execute(() -> waiter.complete(null));
@@ -304,6 +305,7 @@ public final class Metadata {
     if (!answer.clusterId().equals(clusterId)) {
       clusterId = answer.clusterId();
       topics.clear();
+      readAt = 0;
     }
     Topic old = topics.get(name);
     if (old != null && answer.metadataEpoch() < old.metadataEpoch()) {
@@ -321,12 +323,15 @@ public final class Metadata {
       int number = leaders.size();
       leaders.add(number < before.size() ? before.get(number).update(listed) : listed);
     }
+    boolean replicated = found.partitions().stream().anyMatch(each -> each.replicas().size() > 1);
+    long epoch = answer.metadataEpoch();
     var topic =
-        new Topic(name, found.topicId(), leaders, answer.metadataEpoch(), Deadline.after(AGE_MAX));
+        new Topic(name, found.topicId(), leaders, replicated, epoch, Deadline.after(AGE_MAX));
     topics.put(name, topic);
+    readAt = Math.min(readAt, epoch);
     for (int i = 0; i < Math.min(before.size(), leaders.size()); i++) {
       if (leaders.get(i).moves() != before.get(i).moves()) {
-        moved(new Partition(name, i), before.get(i), leaders.get(i));
+        moved(new Partition(name, i), leaders.get(i));
       }
     }
     return topic;

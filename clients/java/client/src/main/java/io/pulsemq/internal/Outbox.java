@@ -20,6 +20,9 @@ final class Outbox {
   private long windowRequests;
   private boolean closed;
 
+  /** The ID of the latest watch. The broker ends an earlier one when this one arrives. */
+  private long watchId;
+
   /** Queues a frame that does not count against the window. */
   synchronized void addControl(Frame frame) {
     control.add(frame);
@@ -31,6 +34,15 @@ final class Outbox {
     if (ready()) {
       notifyAll();
     }
+  }
+
+  /**
+   * Queues a request that leaves the window when it is written. Otherwise its wait would delay a
+   * batch that needs the whole window.
+   */
+  synchronized void addWatch(Frame frame) {
+    watchId = frame.id();
+    addRequest(frame);
   }
 
   synchronized void window(long bytes, long count) {
@@ -71,8 +83,10 @@ final class Outbox {
       return control.remove();
     }
     Frame frame = requests.remove();
-    unanswered.put(frame.id(), frame.payloadBytes());
-    unansweredBytes += frame.payloadBytes();
+    if (frame.id() != watchId) {
+      unanswered.put(frame.id(), frame.payloadBytes());
+      unansweredBytes += frame.payloadBytes();
+    }
     return frame;
   }
 

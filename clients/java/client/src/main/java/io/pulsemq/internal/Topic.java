@@ -6,9 +6,18 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 
-/** What is known of a topic: its id, and who leads each partition. */
+/**
+ * A cached topic, with its ID and the leader of each partition.
+ *
+ * @param replicated whether a partition has several replicas
+ */
 public record Topic(
-    String name, UUID id, List<Leader> leaders, long metadataEpoch, Deadline freshUntil) {
+    String name,
+    UUID id,
+    List<Leader> leaders,
+    boolean replicated,
+    long metadataEpoch,
+    Deadline freshUntil) {
   /** The id that stands for none. */
   public static final UUID NO_ID = new UUID(0, 0);
 
@@ -57,6 +66,6 @@ public record Topic(
   Topic with(int partition, Leader leader) {
     List<Leader> changed = new ArrayList<>(leaders);
     changed.set(partition, leader);
-    return new Topic(name, id, changed, metadataEpoch, freshUntil);
+    return new Topic(name, id, changed, replicated, metadataEpoch, freshUntil);
   }
 }

@@ -28,9 +28,11 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -46,12 +48,22 @@ public final class FakeCluster implements AutoCloseable {
   static final List<String> FEATURES = List.of("attributes", "many-subscriptions", "decline");
   private static final String HOST = "127.0.0.1";
 
-  volatile long failureTimeoutMillis;
+  /** Watches see a new leader only after this has increased. They get immediate responses. */
+  volatile long metadataEpoch = 1;
+
+  volatile List<Long> silentNodes = List.of();
+
+  /** The number of brokers that metadata lists. A client that knows only one has no watches. */
+  volatile int listedMax = Integer.MAX_VALUE;
+
+  /** The node that ignores all requests, or 0. */
+  volatile int frozen;
 
   private final List<ServerSocket> listeners = new ArrayList<>();
-  private final List<MetadataBroker> brokers = new ArrayList<>();
+  private final List<MetadataBroker> brokers = new CopyOnWriteArrayList<>();
   private final Map<Integer, BlockingQueue<Request>> requests = new ConcurrentHashMap<>();
   private final Map<Integer, Consumer<Request>> handlers = new ConcurrentHashMap<>();
+  private final Set<String> topicNames = ConcurrentHashMap.newKeySet();
   private volatile MetadataPartition leader = new MetadataPartition(1, 1, List.of(1L, 2L));
 
   /** A request that a node has received. */
@@ -142,6 +154,9 @@ public final class FakeCluster implements AutoCloseable {
       var in = new DataInputStream(socket.getInputStream());
       while (true) {
         Frame frame = Frame.read(in);
+        if (node == frozen) {
+          continue;
+        }
         handlers
             .getOrDefault(frame.command(), queue(frame.command())::add)
             .accept(new Request(node, socket, frame.command(), frame.id(), frame.payload()));
@@ -165,18 +180,18 @@ public final class FakeCluster implements AutoCloseable {
     request.respond(response::write);
   }
 
-  private void metadata(Request request) {
-    MetadataPartition current = leader;
-    var partitions = Collections.nCopies(8, current);
+  void metadata(Request request) {
+    long epoch = metadataEpoch; // before the leader, which a test changes first
+    var partitions = Collections.nCopies(8, leader);
+    MetadataRequest asked = request.read(MetadataRequest::read);
+    topicNames.addAll(asked.names());
     List<MetadataTopic> topics =
-        request.read(MetadataRequest::read).names().stream()
-            .map(name -> new MetadataTopic(OK, name, TOPIC_ID, partitions))
-            .toList();
-    // Tests of hints need metadata whose version stays the same.
-    long epoch = failureTimeoutMillis > 0 ? current.leaderEpoch() : 1;
+        (asked.ids().isEmpty() ? asked.names() : topicNames)
+            .stream().map(name -> new MetadataTopic(OK, name, TOPIC_ID, partitions)).toList();
+    List<MetadataBroker> listed = brokers.stream().limit(listedMax).toList();
     var response =
-        new MetadataResponse(epoch, "fake", brokers, topics, ByteBuffer.allocate(0))
-            .withFailureTimeoutMs(failureTimeoutMillis);
+        new MetadataResponse(epoch, "fake", listed, topics, ByteBuffer.allocate(0))
+            .withSilentNodes(silentNodes);
     request.respond(response::write);
   }
 }

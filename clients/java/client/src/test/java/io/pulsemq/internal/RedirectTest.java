@@ -14,7 +14,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -30,11 +29,6 @@ class RedirectTest {
       new Cluster(
           new ClientSettings(seeds, false, "", HOUR, HOUR, HOUR, null, null, false, null, null));
 
-  @BeforeEach
-  void connect() throws Exception {
-    assertThat(leader()).isEqualTo(1);
-  }
-
   @AfterEach
   void close() throws IOException {
     cluster.close(Deadline.never());
@@ -42,7 +36,8 @@ class RedirectTest {
   }
 
   @Test
-  void everyReceiverOfAHintSkipsItsBackoffOnce() {
+  void everyReceiverOfAHintSkipsItsBackoffOnce() throws Exception {
+    connect();
     Backoff second = Backoff.retry();
     assertThat(recover(redirect(2, 2), Backoff.retry())).isDone();
     assertThat(recover(redirect(2, 2), second)).isDone();
@@ -52,6 +47,7 @@ class RedirectTest {
 
   @Test
   void newerMetadataEndsABackoff() throws Exception {
+    connect();
     fake.setLeader(2, 2);
     recover(failure(Code.SHUTTING_DOWN), Backoff.retry()).get();
     assertThat(leader()).isEqualTo(2);
@@ -59,6 +55,7 @@ class RedirectTest {
 
   @Test
   void olderMetadataReplacesAHintOnlyAfterItsLeaderFails() throws Exception {
+    connect();
     Backoff backoff = Backoff.retry();
     recover(redirect(2, 2), backoff);
     cluster.metadata().refresh("t").get();
@@ -69,23 +66,12 @@ class RedirectTest {
   }
 
   @Test
-  void aClientWithAStaleLeaderAsksAnotherNodeWhileItDials() throws Exception {
-    fake.on(
-        Command.HELLO,
-        request -> {
-          if (request.node() == 2) {
-            FakeCluster.hello(request);
-          }
-        });
-    fake.setLeader(2, 2);
-    cluster.any().get().close(new IOException("the node has stopped"));
-    assertThat(leader()).isEqualTo(2);
-  }
-
-  @Test
   void aRedirectEndsTheReconnectBackoff() throws Exception {
+    fake.listedMax = 1; // A watch would connect to node 2 too.
+    connect();
     fake.on(Command.HELLO, request -> request.fail(failure(Code.UNSUPPORTED_VERSION)));
-    recover(redirect(2, 2), Backoff.retry());
+    var hint = new LeaderHint(2, 2, fake.address(2));
+    recover(failure(Code.NOT_LEADER).withLeader(hint), Backoff.retry());
     assertThatThrownBy(this::leader).hasMessageContaining("UNSUPPORTED_VERSION");
     fake.on(Command.HELLO, FakeCluster::hello);
     recover(redirect(2, 3), Backoff.retry());
@@ -102,6 +88,10 @@ class RedirectTest {
 
   private CompletableFuture<Void> recover(Failure failure, Backoff backoff) {
     return cluster.metadata().recover(PARTITION, new MqException(failure), backoff);
+  }
+
+  private void connect() throws Exception {
+    assertThat(leader()).isEqualTo(1);
   }
 
   private long leader() throws Exception {
