@@ -89,6 +89,23 @@ class UnfinishedTest {
   }
 
   @Test
+  void acksOfLaterMessagesDoNotEndThatBackoff() {
+    GroupConsumer consumer = client.groupConsumer(topic, topic);
+    Runnable ackAllButTheFirst =
+        () -> {
+          List<ConsumerRecord> records = consumer.poll(3, TIMEOUT);
+          consumer.ack(records.subList(1, records.size()));
+        };
+    ackAllButTheFirst.run();
+    long start = System.nanoTime();
+    for (int i = 0; i < 8; i++) {
+      assertUnfinished(() -> consumer.poll(3, TIMEOUT), "consumer.ack(record)");
+      ackAllButTheFirst.run();
+    }
+    assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofMillis(1100));
+  }
+
+  @Test
   void aCommitAfterALoopHasThrownStoresItsAcksAndFailsOnce() {
     GroupConsumer consumer =
         client.newGroupConsumer(topic).topics(topic).commitInterval(Duration.ofHours(1)).build();

@@ -78,8 +78,8 @@ final class GroupOffsets {
     /** Whether records were finished since {@link #processed} was computed. */
     private boolean advanced;
 
-    /** Whether a record was finished since the last UNFINISHED error. */
-    boolean finishedAny;
+    /** The processed offset at the last UNFINISHED error. */
+    long processedAtError = Place.UNKNOWN.offset();
 
     long committed = -1;
 
@@ -142,14 +142,7 @@ final class GroupOffsets {
 
     /** Finishes the open records in [base, next), unless they await their redelivery. */
     void finish(long base, long next) {
-      if (!acks.rewind && open.remove(base, next)) {
-        noteFinished();
-      }
-    }
-
-    private void noteFinished() {
-      advanced = true;
-      finishedAny = true;
+      advanced |= !acks.rewind && open.remove(base, next);
     }
 
     /** Works like {@link #finish}, but the consumer doesn't commit the records by itself. */
@@ -158,14 +151,14 @@ final class GroupOffsets {
         collected.remove(base, next); // A merged range may cover them already.
         open.transfer(base, next, collected);
         collected.limitRanges(COLLECTED_RANGES_MAX);
-        noteFinished();
+        advanced = true;
       }
     }
 
     /** Finishes an open record, even if its transaction was aborted. */
     void skip(long offset) {
       if (!acks.unknown && open.remove(offset, offset + 1)) {
-        noteFinished();
+        advanced = true;
         acks.rewind &= !open.isEmpty() || acks.open != null;
       }
     }
@@ -205,7 +198,7 @@ final class GroupOffsets {
       collected.remove(0, acks.staged.offset());
       acks.rewind &= !open.isEmpty();
       committed = Math.max(committed, acks.staged.offset());
-      noteFinished();
+      advanced = true;
     }
   }
 

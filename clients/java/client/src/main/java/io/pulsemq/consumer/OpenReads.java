@@ -155,8 +155,10 @@ final class OpenReads {
       if (!calls.has(progress)) {
         positions.giveBack(progress, 0, Long.MAX_VALUE);
       }
-      if (progress.finishedAny) {
-        progress.finishedAny = false;
+      // Acks after an unfinished record are no progress, because those records come again.
+      long processed = progress.processed().offset();
+      if (processed != progress.processedAtError) {
+        progress.processedAtError = processed;
         backoff.reset();
       }
     }

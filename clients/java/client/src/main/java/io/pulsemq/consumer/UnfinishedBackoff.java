@@ -26,7 +26,7 @@ final class UnfinishedBackoff {
     hasFailed = true;
   }
 
-  /** Starts over, because the application has finished a record. */
+  /** Starts over, because the application has finished a partition's first open record. */
   void reset() {
     hasFailed = false;
     backoff.reset();
