@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -60,7 +62,7 @@ func (s *silentCluster) dial(ctx context.Context, network, address string) (net.
 	return nc, err
 }
 
-func inSilentCluster(t *testing.T, replicated bool, test func(*silentCluster)) {
+func inSilentCluster(t *testing.T, replicated bool, test func(*silentCluster), options ...ClientOption) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &silentCluster{bubble: &bubble{T: t, broker: fakebroker.NewPipedNodes(3)}}
 		t.Cleanup(s.broker.Close)
@@ -71,7 +73,7 @@ func inSilentCluster(t *testing.T, replicated bool, test func(*silentCluster)) {
 		s.broker.Create("t", 1)
 		s.broker.MoveLeader("t", 0, 1)
 		s.broker.SetFault(s.respond)
-		s.client = connect(t, s.broker, ClientDial(s.dial))
+		s.client = connect(t, s.broker, append(options, ClientDial(s.dial))...)
 		test(s)
 	})
 }
@@ -204,6 +206,107 @@ func TestAdminCallLeavesASilentBrokerThatLeadsNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+// confirmWithoutAWatch makes node 1 the broker for admin calls, after its watch has moved to another node.
+func (s *silentCluster) confirmWithoutAWatch() *conn.Conn {
+	_, err := s.client.Admin().ListTopics(within(s))
+	s.must(err)
+	time.Sleep(time.Second)
+	s.broker.Node(1).DropAll()
+	time.Sleep(time.Second)
+	live, err := s.client.cluster.Leader(within(s), cluster.RoleProduce, 1)
+	s.must(err)
+	s.client.confirmed.Store(live)
+	return live
+}
+
+func TestAdminCallLeavesASilentBrokerThatHasNoWatch(t *testing.T) {
+	inSilentCluster(t, true, func(s *silentCluster) {
+		s.confirmWithoutAWatch()
+		s.cut.Store(true)
+		s.broker.SetSilent(1)
+		began := time.Now()
+		_, err := s.client.Admin().ListTopics(within(s))
+		s.must(err)
+		if took := time.Since(began); took > 2600*time.Millisecond {
+			s.Errorf("the call took %v, want at most 2.6s", took)
+		}
+	})
+}
+
+func TestResponsiveBrokerThatIsListedAsSilentKeepsItsConnection(t *testing.T) {
+	inSilentCluster(t, true, func(s *silentCluster) {
+		live := s.confirmWithoutAWatch()
+		s.broker.SetSilent(1)
+		time.Sleep(10 * time.Second)
+		s.must(live.Err())
+	})
+}
+
+// countRejectedLogins fails each new connection with an error.
+func (s *silentCluster) countRejectedLogins(rejection *proto.Error) *atomic.Int64 {
+	logins := new(atomic.Int64)
+	s.broker.SetMechanisms(proto.MechanismSCRAM)
+	s.broker.SetFault(func(m proto.Message) (f fakebroker.Fault) {
+		if m.Command() == proto.CommandAuth {
+			logins.Add(1)
+			f.Reject = rejection
+		}
+		return f
+	})
+	return logins
+}
+
+// connectedNodes returns the number of nodes to which the client is connected.
+func (s *silentCluster) connectedNodes() (n int) {
+	for node := range uint32(3) {
+		n += min(s.broker.Node(node+1).Sessions(), 1)
+	}
+	return n
+}
+
+func TestIdleClientDoesNotRepeatARejectedLogin(t *testing.T) {
+	for _, rejection := range []*proto.Error{rejectedAsInvalid, {Code: ErrTooManyConnections}} {
+		inSilentCluster(t, true, func(s *silentCluster) {
+			_, err := s.client.Admin().ListTopics(within(s))
+			s.must(err)
+			time.Sleep(time.Second)
+			logins := s.countRejectedLogins(rejection)
+			for node := range uint32(3) {
+				s.broker.Node(node + 1).DropAll()
+			}
+			time.Sleep(5 * time.Minute)
+			if n := logins.Load(); n < 1 || n > 2 {
+				s.Errorf("%v: the client tried %d logins, want 1 or 2", rejection.Code, n)
+			}
+
+			s.acceptLogins()
+			_, err = s.client.Admin().ListTopics(within(s))
+			s.must(err)
+			time.Sleep(time.Second)
+			if n := s.connectedNodes(); n < 2 {
+				s.Errorf("%v: after a call, the client is connected to %d nodes, want at least 2", rejection.Code, n)
+			}
+		}, fixedPassword)
+	}
+}
+
+func TestConnectedClientRetriesARejectedWatchOnceAMinute(t *testing.T) {
+	inSilentCluster(t, true, func(s *silentCluster) {
+		_, err := s.client.Admin().ListTopics(within(s))
+		s.must(err)
+		logins := s.countRejectedLogins(&proto.Error{Code: ErrTooManyConnections})
+		time.Sleep(150 * time.Second)
+		if n := logins.Load(); n != 3 {
+			s.Errorf("the client tried %d logins in 150s, want 3", n)
+		}
+		s.acceptLogins()
+		time.Sleep(time.Minute)
+		if n := s.connectedNodes(); n != 2 {
+			s.Errorf("the client is connected to %d nodes, want 2", n)
+		}
+	}, fixedPassword)
 }
 
 func TestSlowLeaderKeepsItsConnections(t *testing.T) {

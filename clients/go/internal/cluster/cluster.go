@@ -49,9 +49,10 @@ type Cluster struct {
 	watchID   int
 	moved     chan struct{} // closed and replaced when a leader changes
 
-	watches  [2]leaderWatch
-	watching bool   // the watches have started
-	readAt   uint64 // no cached topic is from an earlier metadata epoch
+	watches    [2]leaderWatch
+	watching   bool      // the watches have started
+	readAt     uint64    // no cached topic is from an earlier metadata epoch
+	rejectedAt time.Time // when a connection was last rejected; zero if one has succeeded since
 }
 
 // linkKey is a broker by its id, or a seed by its address, in a role.

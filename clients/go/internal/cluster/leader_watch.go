@@ -23,6 +23,9 @@ const (
 
 	// pingWait is how long a broker that is no longer needed may take to show that it is alive.
 	pingWait = 1500 * time.Millisecond
+
+	// rejectionPause is the least time from a rejected connection to a watch's next attempt to connect.
+	rejectionPause = time.Minute
 )
 
 // leaderWatch is the state of one watch. The cluster's lock guards it.
@@ -91,13 +94,13 @@ func (c *Cluster) moveWatch(w *leaderWatch) *Link {
 func (c *Cluster) watchOnce(w *leaderWatch, link *Link) (news bool, err error) {
 	ctx, cancel := context.WithTimeout(c.ctx, watchTimeout)
 	defer cancel()
-	live, err := link.Get(ctx)
+	live, err := c.connectWatch(ctx, link)
 	if err != nil {
 		return false, err
 	}
 	defer func() {
 		if errors.Is(err, context.DeadlineExceeded) {
-			c.leaveIfSilent(live, nil)
+			c.leaveIfSilent(live)
 		}
 	}()
 	c.mu.Lock()
@@ -112,21 +115,39 @@ func (c *Cluster) watchOnce(w *leaderWatch, link *Link) (news bool, err error) {
 	c.mu.Lock()
 	w.live, w.epoch = live, m.MetadataEpoch
 	c.mu.Unlock()
-	if m.SameLeaders || m.MetadataEpoch <= known {
-		return false, nil
-	}
-	if err := c.readTopics(live, m.MetadataEpoch); err != nil {
-		return false, err
-	}
-	c.mu.Lock()
-	conns := slices.Collect(maps.Keys(c.conns))
-	c.mu.Unlock()
-	for _, other := range conns {
-		if other != live {
-			c.leaveIfSilent(other, m.SilentNodes)
+	if news = !m.SameLeaders && m.MetadataEpoch > known; news {
+		if err := c.readTopics(live, m.MetadataEpoch); err != nil {
+			return false, err
 		}
 	}
-	return true, nil
+	c.checkOthers(live, m.SilentNodes, news)
+	return news, nil
+}
+
+// connectWatch returns a link's connection. Brokers audit every rejected login, so after one a watch leaves connecting
+// to the application's calls. Only a client that is still connected elsewhere tries again, because it needs its watches.
+func (c *Cluster) connectWatch(ctx context.Context, link *Link) (*conn.Conn, error) {
+	if live := link.Current(); live != nil {
+		return live, nil
+	}
+	c.mu.Lock()
+	rejectedAt := c.rejectedAt
+	c.mu.Unlock()
+	if !rejectedAt.IsZero() && (time.Since(rejectedAt) < rejectionPause || !c.Connected()) {
+		return nil, ErrUnreachable
+	}
+	return link.Get(ctx)
+}
+
+// noteAttempt records the result of any attempt to connect, for connectWatch.
+func (c *Cluster) noteAttempt(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err == nil {
+		c.rejectedAt = time.Time{}
+	} else if conn.IsRejected(err) || errors.Is(err, proto.CodeTooManyConnections) {
+		c.rejectedAt = time.Now()
+	}
 }
 
 // readTopics refreshes the cached topics that are older than an epoch, from a broker that has reached it.
@@ -156,13 +177,27 @@ func (c *Cluster) readTopics(live *conn.Conn, epoch uint64) error {
 	return nil
 }
 
-// leaveIfSilent closes a connection to a silent broker, so that its requests are retried on the new leaders. It keeps
-// the connection while the broker leads a replicated partition, because the cluster decides when that leader has failed.
-func (c *Cluster) leaveIfSilent(live *conn.Conn, silent []uint32) {
-	switch node := live.Hello.NodeID; {
-	case slices.Contains(silent, node) && !c.leads(node, 0):
-		live.GiveUp()
-	case !c.leads(node, 2):
+// checkOthers closes connections to silent brokers after a watch's response, so that their requests are retried
+// elsewhere. A broker without news may itself be cut off, so a PING must confirm its list of silent nodes.
+func (c *Cluster) checkOthers(watched *conn.Conn, silentNodes []uint32, news bool) {
+	c.mu.Lock()
+	conns := slices.Collect(maps.Keys(c.conns))
+	c.mu.Unlock()
+	for _, live := range conns {
+		switch silent := slices.Contains(silentNodes, live.Hello.NodeID); {
+		case live == watched:
+		case news && silent && !c.leads(live.Hello.NodeID, 0):
+			live.GiveUp()
+		case news || silent:
+			c.leaveIfSilent(live)
+		}
+	}
+}
+
+// leaveIfSilent closes a connection unless its broker responds to a PING. It keeps the connection while the broker
+// leads a replicated partition, because the cluster decides when that leader has failed.
+func (c *Cluster) leaveIfSilent(live *conn.Conn) {
+	if !c.leads(live.Hello.NodeID, 2) {
 		live.GiveUpUnlessHeard(pingWait)
 	}
 }

@@ -173,6 +173,7 @@ func (l *Link) try(ctx context.Context, a *attempt) {
 	if err != nil {
 		err = l.unreachable(err)
 	}
+	l.cluster.noteAttempt(err)
 	l.mu.Lock()
 	if err != nil {
 		l.failures++
