@@ -59,8 +59,11 @@ func askPartition[R any, P responseMessage[R]](ctx context.Context, a *Admin, to
 }
 
 // withLeader makes an idempotent call to a partition's leader, and retries if the leader changes.
+// Like ask, it waits until ctx ends if no broker is reachable.
 func (a *Admin) withLeader(ctx context.Context, topic string, partition uint32, send attempt) error {
-	return a.client.do(ctx, a.client.usualCall(leaderOf(partKey{topic, partition})), send)
+	k := a.client.usualCall(leaderOf(partKey{topic, partition}))
+	k.awaitsRestart = true
+	return a.client.do(ctx, k, send)
 }
 
 // askAbout makes one attempt of a request with an item for each of some partitions that share a leader. The

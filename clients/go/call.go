@@ -27,6 +27,9 @@ type call struct {
 	// patience makes a call wait out every retriable error with this backoff. Other calls wait only for a
 	// cluster to fail over, so they report an overloaded broker, or a single one that is down.
 	patience conn.Backoff
+
+	// These make a call without patience also wait for a single broker to restart, or for an overload to end.
+	awaitsRestart, awaitsCapacity bool
 }
 
 // forever lets a call be retried until its context ends.
@@ -125,13 +128,14 @@ func (r *retrier) next(err error, sent bool) (wait time.Duration, again bool) {
 	}
 	r.last = err
 	lost := errors.Is(err, ErrDisconnected) && !errors.Is(err, ErrClosed)
+	down := errors.Is(err, ErrUnreachable) && Retriable(err)
 	needsLeader := r.to.kind == toLeader || r.to.kind == toEachLeader
 	switch {
 	case time.Since(r.began) >= r.within, sent && !r.idempotent && !declined(err):
 		return 0, false
-	case r.patience != conn.Backoff{} && (lost || Retriable(err)):
+	case r.patience != conn.Backoff{} && (lost || Retriable(err)), r.awaitsCapacity && errors.Is(err, ErrOverloaded):
 		again = true
-	case lost && !r.reconnected:
+	case (lost || down && r.awaitsRestart) && !r.reconnected: // the topic's refresh waits for a broker
 		r.reconnected = true
 		return 0, true
 	case needsLeader && staleMetadata(err) && !r.refreshed:

@@ -3,7 +3,11 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"net"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -82,4 +86,38 @@ func TestCallThatRunsOutOfTimeReportsWhy(t *testing.T) {
 			s.Errorf("got %v, want the missing leader and the deadline", err)
 		}
 	})
+}
+
+func TestCallToALeaderWaitsForASingleBrokerToRestart(t *testing.T) {
+	inBubble(t, 1, func(b *bubble) {
+		var down atomic.Bool
+		admin := connect(b.T, b.broker, ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+			if down.Load() {
+				return nil, syscall.ECONNREFUSED
+			}
+			return b.broker.Node(1).DialPipe(ctx, network, address)
+		})).Admin()
+		_, err := admin.DeleteRecords(within(b), "t", 0, 0) // caches the topic
+		b.must(err)
+
+		down.Store(true)
+		b.broker.Node(1).DropAll()
+		synctest.Wait()
+		time.AfterFunc(10*time.Second, func() { down.Store(false) })
+		_, err = admin.DeleteRecords(within(b), "t", 0, 0)
+		b.must(err)
+	})
+}
+
+func TestFindJobWaitsOnlyForAnOverloadedBroker(t *testing.T) {
+	for code, waits := range map[proto.Code]bool{ErrOverloaded: true, ErrStorageError: false, ErrPartitionUnavailable: false} {
+		inBubble(t, 1, func(b *bubble) {
+			b.reject(code, proto.CommandFindJob)
+			began := time.Now()
+			_, err := b.client.Admin().FindJob(b.Context(), JobQuery{Topic: "t"})
+			if took := time.Since(began); !errors.Is(err, code) || waits != (took > time.Second) {
+				b.Errorf("got %v after %v, want %v (after a wait: %v)", err, took, code, waits)
+			}
+		})
+	}
 }

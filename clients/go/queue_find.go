@@ -87,7 +87,8 @@ func (a *Admin) FindJob(ctx context.Context, q JobQuery) (JobStatus, error) {
 // findJobStep sends one FIND_JOB. It waits for a busy broker, which may be downloading the records.
 func (a *Admin) findJobStep(ctx context.Context, topic string,
 	request *proto.FindJobRequest) (response *proto.FindJobResponse, err error) {
-	k := a.client.patientCall(leaderOf(partKey{topic, request.Partition}))
+	k := a.client.usualCall(leaderOf(partKey{topic, request.Partition}))
+	k.awaitsCapacity = true
 	err = a.client.do(ctx, k, func(live *conn.Conn, t *cluster.Topic) (err error) {
 		withID := *request
 		withID.TopicID = t.ID
