@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -42,5 +43,22 @@ func TestConsumeGroupFailsWhenItsTopicIsDeleted(t *testing.T) {
 				t.Errorf("got the exit code %d and %q, want a failure before the test's deadline", n, stderr.String())
 			}
 		})
+	}
+}
+
+func TestCheckForADeletedTopicDoesNotDelayAHandover(t *testing.T) {
+	b := processtest.Start(t)
+	client := b.Connect()
+	limit, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	reading, stop := context.WithCancelCause(limit)
+	defer stop(nil)
+
+	processtest.Must(t, b.Halt())
+	failIfDeleted(reading, stop, client, "deleted").Revoked(limit, nil, nil)
+	processtest.Must(t, b.Resume())
+	<-reading.Done()
+	if err := context.Cause(reading); !errors.Is(err, pulsemq.ErrUnknownTopic) {
+		t.Errorf("got %v, want the hook to return while the broker hangs, and then to report the unknown topic", err)
 	}
 }

@@ -77,12 +77,15 @@ func (s *session) printGroup(ctx context.Context, consumer *pulsemq.GroupConsume
 }
 
 // failIfDeleted returns hooks that fail a context if the topic has been deleted. The group may revoke its
-// partitions before a read notices that, and would then wait for the topic to be recreated.
+// partitions before a read notices that, and would then wait for the topic to be recreated. The check runs in
+// the background, because it asks every leader, and the group's handover waits for the hooks.
 func failIfDeleted(ctx context.Context, fail context.CancelCauseFunc, client *pulsemq.Client, topic string) pulsemq.GroupHooks {
 	check := func(context.Context, *pulsemq.GroupConsumer, []pulsemq.GroupPartition) {
-		if _, err := client.Admin().DescribeTopic(ctx, topic); errors.Is(err, pulsemq.ErrUnknownTopic) {
-			fail(err)
-		}
+		go func() {
+			if _, err := client.Admin().DescribeTopic(ctx, topic); errors.Is(err, pulsemq.ErrUnknownTopic) {
+				fail(err)
+			}
+		}()
 	}
 	return pulsemq.GroupHooks{Revoked: check, Lost: check}
 }

@@ -13,7 +13,7 @@ import (
 // silentMax is how long a broker may take to respond before a warning is printed.
 const silentMax = 3 * time.Second
 
-// outage reports once, immediately, when a broker becomes unreachable, and again when it recovers.
+// outage reports once when a broker becomes unreachable, and again when it recovers.
 // The client library retries silently.
 type outage struct {
 	session *session
@@ -54,11 +54,14 @@ func (o *outage) note(address string, err error) {
 		clear(o.gone)
 		return
 	}
-	if reported, known := o.gone[address]; !known || !reported {
-		o.gone[address] = false
-	}
-	// At first, any one broker is enough. After that, every unreachable broker is reported.
-	if o.gone[address] || !o.reached && len(o.gone) < strings.Count(o.session.brokers, ",")+1 {
+	reported, retried := o.gone[address]
+	o.gone[address] = reported
+	switch {
+	case reported:
+		return
+	case !o.reached && len(o.gone) < strings.Count(o.session.brokers, ",")+1: // at first, any one broker is enough
+		return
+	case o.reached && !retried: // the client also tries brokers that the command doesn't need, and then moves on
 		return
 	}
 	o.gone[address] = true

@@ -64,6 +64,9 @@ func TestOutage(t *testing.T) {
 		{"b:1", rejected, "pulsectl: cannot connect to b:1 (refused); retrying\n"},
 		{"b:1", rejected, ""},
 		{"b:1", nil, "pulsectl: b:1 is reachable again\n"},
+		{"a:1", rejected, ""}, // a leader watch tries it, and moves on
+		{"c:1", nil, ""},
+		{"a:1", rejected, ""},
 		{"a:1", rejected, "pulsectl: cannot connect to a:1 (refused); retrying\n"},
 		{"a:1", nil, "pulsectl: a:1 is reachable again\n"},
 		{"a:1", nil, ""},
