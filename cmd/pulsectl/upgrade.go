@@ -57,6 +57,11 @@ func (s *session) upgradeStatus(ctx context.Context, a *pulsemq.Admin) (*upgrade
 // obstacle explains why the newest level cannot be finalized. A node that is down may be in the
 // middle of a rollback to the older release.
 func (u *upgradeStatus) obstacle() error {
+	// An earlier release can delete archived dead jobs when it finalizes. Only its own pulsectl checks for them.
+	if u.Finalized < uint16(core.LevelFloor) && u.Newest > u.Finalized {
+		return fmt.Errorf("this pulsectl cannot check what finalizing would delete at level %d: finalize with the pulsectl of the brokers' release, or upgrade with a full restart",
+			u.Finalized)
+	}
 	for _, n := range u.Nodes {
 		switch {
 		case u.Newest == u.Finalized:
