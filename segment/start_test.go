@@ -60,3 +60,23 @@ func TestPartialStartKeepsWhetherTheLastShutdownWasClean(t *testing.T) {
 		}
 	}
 }
+
+func TestPartialStartLeavesTheFreeSpaceOfANearlyFullDisk(t *testing.T) {
+	r, _ := quarantinedFixture(t)
+	r.kill(2)
+	o := r.startPartial()
+	for r.settle(); len(r.store.journal.free) > 0; r.settle() {
+		o.append(1, 4<<10)
+	}
+	r.kill(3)
+	r.open(16)
+	total, free, _ := r.fs.Space()
+	want := r.store.journal.current.bytes / 2
+	r.fs.SetCapacity(total - free + want)
+	if err := r.store.StartPartial(); err != nil {
+		t.Fatal(err)
+	}
+	if _, free, _ := r.fs.Space(); free != want || len(r.store.journal.free) > 0 {
+		t.Errorf("the disk has %d free bytes and the journal %d free files, want %d and 0", free, len(r.store.journal.free), want)
+	}
+}

@@ -20,6 +20,7 @@ func (d *Dir) AddJournal(shard core.ShardID, bytes int64) (format.JournalFile, e
 		return listed, err
 	}
 	if err := d.createJournal(d.layout, shard, listed, true); err != nil {
+		_ = d.journalFS.RemoveAll(name) // on a full disk, the file may have taken the last free space
 		return listed, err
 	}
 	if err := d.journalFS.SyncDir(format.ShardDir(d.layout, shard)); err != nil {
