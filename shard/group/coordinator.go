@@ -275,7 +275,7 @@ func (c *Coordinator) configure(e *groupState) {
 	}
 	mayStore := c.shard().HasLevel(core.LevelOperations)
 	e.mayStoreWide = e.mayStoreWide || mayStore
-	e.configurePatterns(&c.shard().Options, mayStore)
+	e.deadLetters.configured = c.shard().Options.PatternsMatchDead
 }
 
 // topicScansPerSecond limits how many topics a coordinator checks against patterns. Many patterns

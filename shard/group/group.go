@@ -151,6 +151,7 @@ type Member struct {
 // Catalog is the metadata view in which a group looks up topics.
 type Catalog interface {
 	Epoch() uint64
+	Level() core.Level
 	TopicByName(name string) *core.Topic
 	TopicsAfter(name string, each func(*core.Topic) bool)
 	QueueGroups(each func(*core.QueueGroup) bool)

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"testing"
@@ -18,12 +19,13 @@ type catalog struct {
 	order  []string
 
 	queueGroups []*core.QueueGroup
+	level       core.Level // 0 is the newest
 }
 
+func (c *catalog) Level() core.Level                   { return cmp.Or(c.level, core.LevelNewest) }
 func (c *catalog) LeadersEpoch() uint64                { return c.epoch }
 func (c *catalog) Epoch() uint64                       { return c.epoch }
 func (c *catalog) TopicByName(name string) *core.Topic { return c.topics[name] }
-func (c *catalog) Level() core.Level                   { return core.LevelNewest }
 
 func (c *catalog) QueueGroups(each func(*core.QueueGroup) bool) {
 	for _, g := range c.queueGroups {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // deadLetterMatching says whether a group's patterns match dead-letter topics, as they did in release 0.3.
@@ -16,15 +15,15 @@ type deadLetterMatching struct {
 	configured bool // by topics.patterns-match-dead-letters
 	undecided  bool // the group's topics come from a record that release 0.3 may have written
 	inherited  bool // the consumer group was reading one in that record
-	mayStore   bool // the feature level allows flagDeadLetters
+	resolved   bool // its patterns have been resolved since core.LevelSafeDefaults, so it can't inherit any more
 }
 
-// configurePatterns applies the broker's options and feature level.
-func (g *Group) configurePatterns(o *port.Options, mayStore bool) {
+// restoreMatching reads the flags of a stored group whose subscriptions have been parsed.
+func (g *Group) restoreMatching(flags byte) {
 	d := &g.deadLetters
-	d.configured, d.undecided = o.PatternsMatchDead, d.undecided && o.StartLevel < core.LevelJobs
-	g.Dirty = g.Dirty || d.inherited && mayStore && !d.mayStore
-	d.mayStore = d.mayStore || mayStore
+	d.inherited, d.resolved = flags&flagDeadLetters != 0, flags&flagPatternsResolved != 0
+	d.undecided = !d.inherited && !d.resolved &&
+		slices.ContainsFunc(g.subscriptions, func(s *subscription) bool { return s.pattern != "" })
 }
 
 // addPatterns adds the topics that the patterns subscribe to.
@@ -33,9 +32,12 @@ func (g *Group) addPatterns(found map[string]*core.Topic, catalog Catalog, patte
 	for text, pattern := range patterns { // the result does not depend on their order
 		g.addMatches(found, skipped, catalog, pattern, g.readableBy(text))
 	}
-	if d.undecided && !d.configured {
-		d.inherited = slices.ContainsFunc(g.Topics, func(t *Topic) bool { return skipped[t.Name] != nil && found[t.Name] == nil })
-		g.Dirty = g.Dirty || d.inherited
+	// Data at a lower level has not been migrated, so the previous release has made this decision.
+	if !d.resolved && len(patterns) > 0 && g.Kind != Queue && catalog.Level() >= core.LevelSafeDefaults {
+		if d.undecided && !d.configured {
+			d.inherited = slices.ContainsFunc(g.Topics, func(t *Topic) bool { return skipped[t.Name] != nil && found[t.Name] == nil })
+		}
+		d.resolved, g.Dirty = true, true
 	}
 	if d.undecided = false; d.configured || d.inherited {
 		maps.Copy(found, skipped)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 func TestAnOversizedPatternIsNeverCompiled(t *testing.T) {
@@ -75,53 +75,81 @@ func TestAPatternSkipsTheDeadLetterTopicsOfGroups(t *testing.T) {
 	}
 }
 
+// patternGroup is a group that subscribes to all topics: "paid", and its dead-letter topic.
+type patternGroup struct {
+	*Group
+	t      *testing.T
+	topics *catalog
+}
+
+func newPatternGroup(t *testing.T, kind Kind, level core.Level) *patternGroup {
+	topics := &catalog{order: []string{"paid", "paid.dead"}, level: level}
+	topics.set("paid", 1, 1)
+	topics.set("paid.dead", 2, 1)
+	topics.topics["paid"].Config.Queue.DeadLetterTopic = "paid.dead"
+	return &patternGroup{New("g", kind, 0, 1), t, topics}
+}
+
+// join adds a member, and reports whether the group then reads the dead-letter topic.
+func (g *patternGroup) join() bool {
+	g.t.Helper()
+	if _, err := g.Join(&JoinParams{ID: "m", SessionTimeout: int64(time.Minute),
+		RebalanceTimeout: int64(time.Minute), Pattern: ".*"}, g.topics, 1); err != nil {
+		g.t.Fatal(err)
+	}
+	return len(g.Topics) == 2
+}
+
+// restart loads the group from its record, on a broker without topics.patterns-match-dead-letters.
+func (g *patternGroup) restart() {
+	g.t.Helper()
+	var err error
+	if g.Group, err = parseRecord("g", g.AppendRecord(nil), 1); err != nil {
+		g.t.Fatal(err)
+	}
+}
+
 func TestAConsumerGroupFromRelease03KeepsItsDeadLetterTopics(t *testing.T) {
+	const release03 = core.LevelJobs - 1
 	for name, c := range map[string]struct {
-		kind                Kind
-		wasReading, isNewer bool
-		want                int
+		kind             Kind
+		before, after    core.Level
+		wasReading, want bool
 	}{
-		"a consumer group from 0.3": {Stream, true, false, 2},
-		"one that 0.4 has resolved": {Stream, false, false, 1},
-		"one that had the setting":  {Stream, true, true, 1},
-		"a queue group from 0.3":    {Queue, true, false, 1},
+		"a consumer group from 0.3":         {Stream, release03, core.LevelNewest, true, true},
+		"a queue group from 0.3":            {Queue, release03, core.LevelNewest, true, false},
+		"one that 0.4 has resolved":         {Stream, core.LevelJobs, core.LevelNewest, false, false},
+		"one that had the setting in 0.9":   {Stream, core.LevelIntegrity, core.LevelIntegrity, true, false},
+		"one that had the setting recently": {Stream, core.LevelNewest, core.LevelNewest, true, false},
 	} {
-		topics := &catalog{order: []string{"paid", "paid.dead"}}
-		topics.set("paid", 1, 1)
-		topics.set("paid.dead", 2, 1)
-		topics.topics["paid"].Config.Queue.DeadLetterTopic = "paid.dead"
-		g := New("g", c.kind, 0, 1)
-		options := &port.Options{StartLevel: core.LevelJobs - 1}
-		if c.isNewer {
-			options.StartLevel = core.LevelJobs
-		}
-		join := func() int {
-			if _, err := g.Join(&JoinParams{ID: "m", SessionTimeout: int64(time.Minute),
-				RebalanceTimeout: int64(time.Minute), Pattern: ".*"}, topics, 1); err != nil {
-				t.Fatal(err)
+		t.Run(name, func(t *testing.T) {
+			g := newPatternGroup(t, c.kind, c.before)
+			if g.deadLetters.configured = c.wasReading; g.join() != c.wasReading {
+				t.Fatalf("with the setting at %t, it has %d topics", c.wasReading, len(g.Topics))
 			}
-			return len(g.Topics)
-		}
-		restart := func() {
-			var err error
-			if g, err = parseRecord("g", g.AppendRecord(nil), 1); err != nil {
-				t.Fatal(err)
+			// The coordinator stores the group for another reason, and restarts before any member has called it.
+			g.topics.level = c.after
+			g.restart()
+			g.usedTopics = mail.OnlyTopic("paid")
+			if g.restart(); g.join() != c.want {
+				t.Errorf("it has %d topics after the upgrade", len(g.Topics))
 			}
-			g.configurePatterns(options, false)
-		}
-		if g.configurePatterns(&port.Options{PatternsMatchDead: c.wasReading}, false); (join() == 2) != c.wasReading {
-			t.Fatalf("%s: with the setting at %t, it has %d topics", name, c.wasReading, len(g.Topics))
-		}
-		if restart(); join() != c.want {
-			t.Errorf("%s: it has %d topics after the upgrade, want %d", name, len(g.Topics), c.want)
-		}
-		if g.configurePatterns(options, false); g.AppendRecord(nil)[1]&flagDeadLetters != 0 {
-			t.Errorf("%s: the flag is stored before the upgrade is finalized", name)
-		}
-		g.configurePatterns(options, true)
-		g.Fence(1)
-		if restart(); join() != c.want {
-			t.Errorf("%s: it has %d topics after it was empty, want %d", name, len(g.Topics), c.want)
-		}
+			g.Fence(1)
+			if g.restart(); g.join() != c.want {
+				t.Errorf("it has %d topics after it was empty", len(g.Topics))
+			}
+		})
+	}
+}
+
+func TestResolvedPatternsAreRecordedOnceTheUpgradeIsFinalized(t *testing.T) {
+	g := newPatternGroup(t, Stream, core.LevelIntegrity)
+	if g.join(); g.AppendRecord(nil)[1]&flagPatternsResolved != 0 {
+		t.Error("the record has a flag that release 0.9 can't read")
+	}
+	g.Dirty, g.topics.level = false, core.LevelSafeDefaults
+	g.topics.epoch++
+	if g.Refresh(g.topics, int64(time.Minute)); !g.Dirty || g.AppendRecord(nil)[1]&flagPatternsResolved == 0 {
+		t.Error("the flag is not stored after finalizing")
 	}
 }

@@ -47,6 +47,9 @@ const flagWide = 0x10
 // flagKindGuessed is the bit of the kind byte for Group.kindGuessed. It needs core.LevelIntegrity.
 const flagKindGuessed = 0x08
 
+// flagPatternsResolved is the bit of the kind byte for deadLetterMatching.resolved. It needs core.LevelSafeDefaults.
+const flagPatternsResolved = 0x04
+
 // AppendRecord appends the record to b.
 func (g *Group) AppendRecord(b []byte) []byte {
 	kind, wide := byte(g.Kind), g.wide && !g.storesOutline()
@@ -59,8 +62,11 @@ func (g *Group) AppendRecord(b []byte) []byte {
 	if g.kindGuessed {
 		kind |= flagKindGuessed
 	}
-	if g.deadLetters.inherited && g.deadLetters.mayStore {
+	if g.deadLetters.inherited {
 		kind |= flagDeadLetters
+	}
+	if g.deadLetters.resolved {
+		kind |= flagPatternsResolved
 	}
 	if g.usedTopics.HasAll() {
 		b = append(b, recordVersion, kind)
@@ -169,18 +175,16 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 			core.Quote(name), version, recordVersion)
 	}
 	kind := r.byte()
-	g := &Group{Name: name, Kind: Kind(kind &^ (flagFetchesClaim | flagUsedTopics | flagDeadLetters | flagWide | flagKindGuessed)),
+	g := &Group{Name: name, Kind: Kind(kind &^ (flagFetchesClaim | flagUsedTopics | flagDeadLetters | flagWide | flagKindGuessed | flagPatternsResolved)),
 		wide: kind&flagWide != 0, mayStoreWide: kind&flagWide != 0,
 		fetchesClaim: kind&flagFetchesClaim != 0, kindGuessed: kind&flagKindGuessed != 0,
 		SizeMax: core.GroupRecordBytesMax, AssignmentsMax: core.GroupAssignmentsMax}
 	if kind&flagUsedTopics != 0 {
 		copy(g.usedTopics[:], r.bytes(uint64(len(g.usedTopics))))
 	}
-	stored := kind&flagDeadLetters != 0
-	g.deadLetters = deadLetterMatching{inherited: stored, mayStore: stored,
-		undecided: !stored && g.Kind != Queue && kind&flagUsedTopics == 0}
 	g.LastEpoch, g.Epoch, g.EmptySince = r.int(), r.int(), r.int()
 	r.members(g, now)
+	g.restoreMatching(kind)
 	for _, s := range g.subscriptions {
 		// Earlier releases stored patterns of any size. One that is too large matches no topic.
 		var err error

@@ -215,7 +215,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		Remote: port.RemoteOptions{MemoryBytes: max(int64(c.Remote.Memory)/int64(c.Broker.Shards),
 			int64(core.RemoteMemoryPerShardMin)), VerifyInterval: c.Remote.VerifyInterval,
 			SweepInterval: c.Remote.SweepInterval, AdoptCopy: n.options.AdoptCopy, MayBeImage: n.options.MayBeImage},
-		DirectoryID: n.dataDir.DirectoryID, StartLevel: n.level,
+		DirectoryID: n.dataDir.DirectoryID,
 		Rules: cluster.Rules{
 			Node: c.Broker.NodeID, PartitionsDefault: uint32(c.Partitions.DefaultCount),
 			ReplicasDefault: uint16(c.Replication.Factor),

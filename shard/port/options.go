@@ -65,9 +65,6 @@ type Options struct {
 	PatternsMatchDead bool
 	// StopSchedules skips the runs of cron schedules whose creators may no longer produce to the topic.
 	StopSchedules bool
-	// StartLevel is the feature level that the data directory had at startup. In the startup after a migration,
-	// that is the level before the raise.
-	StartLevel core.Level
 	// AbortedRangesMax is how many aborted ranges a partition keeps in memory. Only tests set it.
 	AbortedRangesMax int
 	// TransactionEpochMax replaces core.TransactionEpochMax, unless it is 0. Only tests set it.
