@@ -39,6 +39,9 @@ func (m *Metadata) SkipAhead(now time.Time) {
 	m.view = nil
 }
 
+// SkippedSinceUpload reports whether SkipAhead has run since the newest upload to the bucket.
+func (m *Metadata) SkippedSinceUpload() bool { return m.epoch >= m.remote.Uploaded+metadataGap }
+
 // planAbandon plans to give up the data directories of the given nodes, even if some partitions
 // lose their majority as a result. It returns a move for each such partition. The returned commands
 // must be applied in order. If only some of them get applied, repeating the request plans the rest.

@@ -262,3 +262,17 @@ func TestDeadLetterTopicsAreTieredWithTheirSources(t *testing.T) {
 	set("other", tiered, deadLetter("other.dead"))
 	want("other.dead", false)
 }
+
+func TestAnUploadEndsTheTimeAfterSkippingAhead(t *testing.T) {
+	m := activeMetadata(t)
+	if m.SkippedSinceUpload() {
+		t.Error("the metadata has not skipped ahead yet")
+	}
+	if m.SkipAhead(time.Time{}); !m.SkippedSinceUpload() {
+		t.Error("the metadata has skipped ahead, and nothing was uploaded since")
+	}
+	applyAll(t, m, &RemoteSet{Action: RemoteRecord, After: m.Remote().Newest().Token, Uploaded: m.Epoch()})
+	if m.SkippedSinceUpload() {
+		t.Error("an upload has followed")
+	}
+}

@@ -56,7 +56,6 @@ func (rn *raftNode) force() {
 	}
 	rn.shard.Ports.Log.Warn("this node was forced to become the only metadata voter",
 		"metadata_epoch", state.Epoch(), "voters", rn.group.Members().Voters)
-	rn.service.remote.ownership.forced = true
 	state.SkipAhead(time.Unix(0, rn.shard.Wall))
 	rn.startAsOnlyVoter(state, applied+forcedIndexGap, rn.persisted.HardState.Term+forcedTermGap)
 }

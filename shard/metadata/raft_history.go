@@ -136,6 +136,21 @@ func (rn *raftNode) tokenPending() bool {
 	token, registered := rn.durableHistory.Newest(), rn.registeredToken()
 	due := token.Value != registered.Value ||
 		registered == rn.lastRegistered && rn.shard.Now >= rn.registerTokenAt
-	return token.Value != 0 && token != registered && due &&
+	return token.Value != 0 && token != registered && due && !rn.staysRecovered() &&
 		rn.service.state.FeatureLevel() >= core.LevelSafeguards
+}
+
+// staysRecovered reports whether this startup must not register a new token, which would end the recovered state.
+// A migration opens no partition, so it is the next startup that marks the replicas as suspect.
+func (rn *raftNode) staysRecovered() bool { return rn.service.Migrating() && rn.recovered() }
+
+// historyToRegister returns the history for this node's cluster.NodeStart, or nil.
+func (rn *raftNode) historyToRegister() *core.History {
+	switch {
+	case rn.staysRecovered():
+		return &core.History{Since: rn.history.Since, Tokens: []core.StartToken{rn.registeredToken()}}
+	case rn.tokenPending():
+		return rn.durableHistory
+	}
+	return nil
 }

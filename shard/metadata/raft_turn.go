@@ -117,10 +117,7 @@ func (rn *raftNode) register() {
 	command := &cluster.NodeStart{Node: options.Rules.Node, DirectoryID: options.DirectoryID,
 		Start: rn.startCount, Level: core.LevelNewest, ReplicasMax: core.PartitionsPerNodeMax,
 		Listeners: options.Cluster.Listeners, Shards: uint16(options.Shards),
-		Rack: options.Cluster.Rack}
-	if rn.tokenPending() {
-		command.History = rn.durableHistory
-	}
+		Rack: options.Cluster.Rack, History: rn.historyToRegister()}
 	if rn.group.Status().Leader != 0 {
 		_ = rn.propose(&change{service: rn.service, command: command, responded: true})
 		return

@@ -13,7 +13,6 @@ var errRestored = errors.New("this cluster has been restored elsewhere, and the 
 type ownership struct {
 	readyEpoch uint64 // the metadata epoch at which this process became ready
 	adopted    bool   // the data directory is a copy that has replaced its original
-	forced     bool   // cluster.force-controller has taken effect, and no upload has followed
 	// warnsOther is set if the last check has found another cluster, and it is unclear which of the two
 	// is the copy. Only then may a fenced cluster make the other one fence itself.
 	warnsOther bool
@@ -22,6 +21,13 @@ type ownership struct {
 // copied reports whether the data directory is a copy whose original may still exist.
 func (r *remoteControl) copied() bool {
 	return r.shard.Options.Remote.AdoptCopy != nil && !r.ownership.adopted
+}
+
+// forced reports whether cluster.force-controller has taken effect, and no upload has followed. It may have taken
+// effect in an earlier startup, such as one that has migrated the data.
+func (r *remoteControl) forced() bool {
+	c := r.shard.Options.Cluster
+	return c != nil && c.ForceController != 0 && r.service.state.SkippedSinceUpload()
 }
 
 // adoptCopy accepts a copied data directory if the cluster has nothing in the bucket, or has uploaded
@@ -74,6 +80,6 @@ func (d *round) judgeOwner() {
 	default:
 		r.status.FenceReason = ""
 	}
-	r.ownership.warnsOther = r.status.FenceReason == port.FencedByOther && !r.copied() && !r.ownership.forced &&
+	r.ownership.warnsOther = r.status.FenceReason == port.FencedByOther && !r.copied() && !r.forced() &&
 		d.newest >= max(1, d.expected)
 }

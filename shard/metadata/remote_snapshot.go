@@ -47,7 +47,7 @@ func (d *round) upload(action cluster.RemoteAction, obsolete []string, next func
 			if !slices.Contains(d.own, name) {
 				d.own = append(d.own, name)
 			}
-			r.stored, r.ownership.forced = s, false
+			r.stored = s
 			r.purge.uploaded(r, state, name.Epoch)
 			next()
 		})
