@@ -32,6 +32,10 @@ func (s *fixture) fill(r release, flags string) {
 	s.ctl(r, "consume events -g readers -n 10")
 	create("unsynced --config durability=batch")
 	s.ctl(r, "produce unsynced", numbers(0, 30))
+	s.ctl(r, "topic create spread --partitions 3"+flags)
+	for partition := range 3 {
+		s.ctl(r, fmt.Sprint("produce spread --partition ", partition), numbers(10*partition, 11*partition+1))
+	}
 
 	// The acked job comes after the one that waits for a retry, so the queue's state has a gap.
 	create("jobs.dead")
@@ -120,8 +124,13 @@ func (s *fixture) wantMessages(r release) {
 	s.wantOutput("consume events -g readers -n 2", "10\n11\n")
 	s.Ctl.Expect("topic describe events", `0 retention.ms +(100h|4d4h|360000000)`)
 	s.wantOutput("consume unsynced", numbers(0, 30))
+	for partition := range 3 {
+		s.wantOutput(fmt.Sprint("consume spread --partition ", partition), numbers(10*partition, 11*partition+1))
+	}
 	s.wantOutput("consume jobs", "retrying\nacked\nrejected\nready\n")
 	s.wantOutput("consume jobs.dead", "rejected\n")
+	s.Ctl.Expect(`consume jobs.dead --format %h\n`,
+		`0 mq-topic=jobs,mq-partition=0,mq-offset=2,mq-timestamp=\d+,mq-group=workers,mq-attempts=1,mq-reason=rejected: on purpose`)
 	s.Ctl.Expect("topic describe jobs", `0 dead.letter.topic +jobs.dead`)
 	if r.level >= hasSchedules {
 		s.Ctl.Expect("scheduled list jobs", `0 "scheduled"`)
