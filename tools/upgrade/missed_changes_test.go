@@ -23,7 +23,7 @@ func TestANodeThatMissedADeletionMigrates(t *testing.T) {
 	c.Start()
 	s, late := &fixture{t, c.Nodes[0]}, c.Nodes[2]
 	s.ctl(old, "topic create orders --partitions 1 --replicas 3")
-	s.ctl(old, "produce orders", "deleted")
+	must(0, processtest.ProduceNumbered(ctx, s.Connect(), "orders", 0, history)) // enough to be written to a segment
 	id := core.TopicID(must(s.Connect().Admin().DescribeTopic(ctx, "orders")).ID)
 	deleted := filepath.Join(late.Data, format.PartitionDir(id, 0))
 	stat := func() error {
