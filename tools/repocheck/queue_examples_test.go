@@ -11,8 +11,8 @@ import (
 func TestTheQueueExamplesWorkWithEachOther(t *testing.T) {
 	var (
 		setup   = regexp.MustCompile(`(?i)create_?(queue|topic)`)
-		worker  = regexp.MustCompile(`(?i)queue_?consumer\(.*`)
-		queue   = regexp.MustCompile(`^\w+\("emails"[^"]*"emails"`)
+		worker  = regexp.MustCompile(`(?i)queue_?consumer\(.*|Worker\(client, .*`)
+		queue   = regexp.MustCompile(`^\w+\((client, )?"emails"[^"]*"emails"`)
 		send    = regexp.MustCompile(`(?i)\.send(async)?\(.*".*`)
 		payload = regexp.MustCompile(`(?i)(\bto"?[:=] ?|(new|Email)\()"anna"`)
 	)
