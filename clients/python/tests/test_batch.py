@@ -13,7 +13,7 @@ from test_vectors import VECTORS
 from pulsemq import _batch, _codec
 from pulsemq._partitioner import murmur2, partition_for
 from pulsemq._wire import Malformed
-from pulsemq.record import Record
+from pulsemq.record import Header, Record
 
 
 def batches(name: str) -> list[Any]:
@@ -183,3 +183,23 @@ def test_records_share_only_immutable_headers(codec: str) -> None:
     records = batch.records("t", 0)
     assert [record.headers for record in records] == headers
     assert {type(record.headers[0][1]) for record in records} == {bytes, type(None)}
+
+
+def test_headers_of_every_width() -> None:
+    edges = [0, 1, 63, 64, 8192]
+    values = [None, *map(bytes, edges)]
+    headers: list[tuple[Header, ...]] = [(("n" * n, value),) for n in edges for value in values]
+    headers += [(("größe", b"1"),) * count for count in (63, 64)]
+    for each in headers:  # the last record's headers end the batch
+        (batch,) = _batch.split(build([(0, b"k", b"v", each)], "none"))
+        assert batch.records("t", 0)[0].headers == each
+
+
+@pytest.mark.parametrize("size", [1, 63, 64])
+def test_truncated_headers_are_malformed(size: int) -> None:
+    (batch,) = _batch.split(build([(0, b"k", b"v", [("n" * size, bytes(size))] * 2)], "none"))
+    whole = batch._records
+    for end in range(len(whole)):
+        batch._records = whole[:end]
+        with pytest.raises(Malformed):
+            batch.records("t", 0)

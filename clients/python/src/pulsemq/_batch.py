@@ -72,6 +72,9 @@ for _n in range(-_SMALL, _SMALL):
         case (_first, _second):
             _SHORT[_first][_second] = (_n, 2)
 
+# The value of a varint from 1 to 63 by its only byte; 0 for the first byte of any other.
+_TINY = [first >> 1 if first < 0x80 and not first & 1 else 0 for first in range(256)]
+
 
 def _varint(n: int) -> bytes:
     return _VARINTS[n] if -_SMALL <= n < _SMALL else _encode_varint(n)
@@ -265,8 +268,8 @@ class Batch:
                 at += offset_width
                 if area[at] == _NULL:
                     key, at = None, at + 1
-                elif (first := area[at]) < 0x80 and not first & 1:  # a size below 64
-                    key = area[at + 1 : (at := at + 1 + (first >> 1))]
+                elif size := _TINY[area[at]]:
+                    key = area[at + 1 : (at := at + 1 + size)]
                 else:
                     key, at = _read_sized(area, at)
                 size, size_width = short[area[at]][area[at + 1]] or _read_varint(area, at)
@@ -321,13 +324,26 @@ class Batch:
 
 
 def _read_headers(area: bytes, at: int) -> tuple[tuple[Header, ...], int]:
-    count, width = _read_varint(area, at)
-    at += width
+    """Return the headers and their end, which is past the area if the last one is truncated."""
+    if left := _TINY[area[at]]:
+        at += 1
+    else:
+        left, width = _read_varint(area, at)
+        at += width
     headers = []
-    for _ in range(count):
-        name, at = _read_sized(area, at)
-        content, at = _read_sized(area, at)
-        headers.append(((name or b"").decode(errors="replace"), content))
+    name: bytes | None
+    content: bytes | None
+    while left > 0:
+        if size := _TINY[area[at]]:
+            name = area[at + 1 : (at := at + 1 + size)]
+        else:
+            name, at = _read_sized(area, at)
+        if size := _TINY[area[at]]:
+            content = area[at + 1 : (at := at + 1 + size)]
+        else:
+            content, at = _read_sized(area, at)
+        headers.append((name.decode("utf-8", "replace") if name else "", content))
+        left -= 1
     return tuple(headers), at
 
 
