@@ -6,7 +6,7 @@ import inspect
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from functools import wraps
+from functools import partial, wraps
 from types import CoroutineType
 from typing import Any
 
@@ -228,7 +228,7 @@ def part_of_call[**P, T](
 
 
 class SendingCalls[C: HandlerCall]:
-    """Waits for the sends of calls that have returned. It needs one task for each stored batch.
+    """Waits for the sends of calls that have returned. It watches each batch once.
 
     The calls of a stored batch end together. A call that has failed ends alone.
     """
@@ -244,18 +244,21 @@ class SendingCalls[C: HandlerCall]:
         elif outcome := call.pending():
             if outcome not in self._waiting:
                 self._waiting[outcome] = []
-                spawn(self._wait(outcome, len(outcome._parts)))
+                self._watch(outcome)
             self._waiting[outcome].append(call)
         elif call.in_doubt():
             spawn(self._decide(call))
         else:
             self._ended([call], None)
 
-    async def _wait(self, outcome: Outcome, parts: int) -> None:
-        if outcome.loop is asyncio.get_running_loop():
-            await outcome.changed.until(lambda: len(outcome._parts) > parts)
+    def _watch(self, outcome: Outcome) -> None:
+        loop, check = asyncio.get_running_loop(), partial(self._check, outcome)
+        if outcome.loop is loop:
+            outcome.changed.call_once(check)
         else:
-            await asyncio.sleep(_POLL_SECONDS)
+            loop.call_later(_POLL_SECONDS, check)
+
+    def _check(self, outcome: Outcome) -> None:
         stored = outcome._parts and not (outcome.split or outcome.has_errors)
         succeeded = []
         for call in self._waiting.pop(outcome):

@@ -101,6 +101,12 @@ class Signal:
             self.waiting -= 1
             self._futures.pop(future, None)
 
+    def call_once(self, callback: Callable[[], object]) -> None:
+        """Call a function on the event loop after the next notify. This is cheaper than a task."""
+        future = asyncio.get_running_loop().create_future()
+        future.add_done_callback(lambda _: callback())
+        self._futures[future] = None
+
     async def until(self, holds: Callable[[], object]) -> None:
         while not holds():
             await self.wait()
