@@ -57,6 +57,38 @@ def test_an_ack_from_before_a_rewind_does_not_finish_the_redelivery() -> None:
     simulate(test)
 
 
+def test_a_loop_tracks_the_first_message_after_a_seek() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        consumer = await Group(nodes).join(client, 5)
+        consumer.ack(await anext(consumer))
+        record = await anext(consumer)
+        await consumer.seek("t", 0, 0)
+        consumer.ack(record)
+        await asyncio.sleep(0.0015)  # the messages arrive again before the loop's turn ends
+        assert consumer._partitions["t", 0].chunks
+        assert (await anext(consumer)).offset == 0
+        with pytest.raises(Unfinished):
+            await anext(consumer)
+
+    simulate(test)
+
+
+def test_a_loop_tracks_the_leader_epoch_across_batches() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        group = Group(nodes)
+        consumer = await group.join(client, 0)
+        for epoch in 1, 1, 1, 1, 2, 2:
+            group.logs.append(0, b"v", epoch)
+        for _ in range(5):
+            consumer.ack(await anext(consumer))
+        await anext(consumer)
+        p = consumer._partitions["t", 0]
+        assert p.processed == 5
+        assert p.processed_epoch in (2, -1)  # the old epoch would look like a truncation
+
+    simulate(test)
+
+
 def test_reads_back_off_after_the_second_unfinished() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         async def forget_an_ack() -> int:

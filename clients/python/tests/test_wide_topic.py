@@ -66,7 +66,7 @@ class Logs:
             self.credit += request.bytes
             self.deliver()
 
-    def append(self, partition: int, value: bytes | None = VALUE) -> None:
+    def append(self, partition: int, value: bytes | None = VALUE, epoch: int = -1) -> None:
         """Add a record. None adds a gap, which is a batch without records."""
         builder, log = Builder(), self.batches[partition]
         builder.add(0, None, value, (), 1 << 20)
@@ -74,7 +74,7 @@ class Logs:
         if value is None:
             body = batch[21:57] + bytes(4)
             batch = struct.pack(">qiibI", 0, 49, -1, 2, crc32c(body)) + body
-        log.append(len(log).to_bytes(8) + batch[8:])
+        log.append(struct.pack(">q4si", len(log), batch[8:12], epoch) + batch[16:])
         self.deliver()
 
     def deliver(self) -> None:

@@ -123,9 +123,9 @@ class Acking(Reading):
         if not (
             self._acked is self._looped is not None
             and p is not None
-            and p.records
             and not p.paused
             and monotonic() < self._turn_ends
+            and (p.records or self._run_continues(p))
         ):
             return await self._read_one()
         self._acked = None
@@ -136,6 +136,13 @@ class Acking(Reading):
         if self._interceptors:
             notify_received(self._interceptors, record, self._group)
         return record
+
+    def _run_continues(self, p: Partition) -> bool:
+        """Decode the next batch, and return whether its messages can reuse the loop's run."""
+        runs, epoch = p.open.runs, p.records_epoch
+        if not runs or runs[-1] is not self._run:  # a seek or a rewind has closed it
+            return False
+        return self._can_continue(p) and p.records_epoch == epoch
 
     async def _read_one(self) -> Record:
         if not (p := await self._next()):

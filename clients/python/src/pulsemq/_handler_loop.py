@@ -115,17 +115,13 @@ class HandlerLoop:
             self._stop(e)
 
     def _can_continue(self, p: Partition) -> bool:
-        """Return whether a read would return the same partition at once."""
-        consumer, now = self._consumer, monotonic()
-        if self.stopping or consumer._closed or consumer._errors or consumer._rewinding:
-            return False
+        """Return whether the next call can start without a read."""
+        consumer = self._consumer
         return (
-            len(p.records) > 0
-            and consumer._failure is None
-            and now < consumer._turn_ends
-            and now < consumer._member.expires_at
+            not self.stopping
+            and monotonic() < consumer._turn_ends
             and len(consumer._sending) < _SENDING_MAX
-            and consumer._prefetched.current() is p
+            and consumer._can_continue(p)
         )
 
     async def _read(self, task: asyncio.Task[Any]) -> Partition | None:
@@ -150,9 +146,11 @@ class HandlerLoop:
     async def _call(self, p: Partition, task: asyncio.Task[Any]) -> None:
         consumer = self._consumer
         epoch = p.position_epoch
-        if self._batch_size == 1 and len(p.records) > 1:  # this is much cheaper
+        if self._batch_size == 1:  # this is much cheaper
             records = [record := p.records.pop()]
             p.position, p.position_epoch = record.offset + 1, p.records_epoch
+            if not p.records:
+                consumer._prefetched.advance(p)
         else:
             records = consumer._collect(p, self._batch_size)
         consumer._opened(p, records, epoch)

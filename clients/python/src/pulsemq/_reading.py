@@ -140,11 +140,25 @@ class Reading(Closing):
                 return records
             if not p.turn_bytes and prefetched.current() is not p:
                 return records
-            try:
-                if not prefetched.decode(p):
-                    return records
-            except Malformed, ImportError:  # the next poll reports it
+            if not self._try_decode(p):
                 return records
+
+    def _try_decode(self, p: Partition) -> bool:
+        try:
+            return self._prefetched.decode(p)
+        except Malformed, ImportError:  # the next read reports it
+            return False
+
+    def _can_continue(self, p: Partition) -> bool:
+        """Return whether a read would return this partition at once, and decode its records if so.
+
+        This is much cheaper than a read. The caller must check that the turn has not ended.
+        """
+        if self._closed or self._errors or self._rewinding or self._failure is not None:
+            return False
+        if self._session_expired() or self._prefetched.current() is not p:
+            return False
+        return len(p.records) > 0 or self._try_decode(p)
 
     def _session_expired(self) -> bool:
         """Return whether other consumers may own the partitions by now."""
