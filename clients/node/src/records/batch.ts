@@ -23,6 +23,7 @@ export const layout = {
 } as const;
 
 const appendTime = 8;
+const noData: Buffer = Buffer.alloc(0);
 
 /** A record batch. `split` verifies checksums. */
 export class Batch {
@@ -77,12 +78,21 @@ export class Batch {
   }
 
   /** Unpacks the records from an offset on. */
-  records({ topic, partition }: TopicPartition, from = 0n): ConsumerRecord[] {
+  records(place: TopicPartition, from = 0n): ConsumerRecord[] {
     const attributes = this.data.readUInt16BE(layout.attributes);
-    const appended = attributes & appendTime;
+    const unpacked = decompress(attributes & 7, this.data.subarray(layout.records));
+    this.unpackedBytes = unpacked.length;
+    cursor.reset(unpacked);
+    try {
+      return this.decode(cursor, place, from);
+    } finally {
+      cursor.reset(noData); // lets the batch be freed
+    }
+  }
+
+  private decode(r: Cursor, { topic, partition }: TopicPartition, from: bigint): ConsumerRecord[] {
+    const appended = this.data.readUInt16BE(layout.attributes) & appendTime;
     const time = Number(this.data.readBigInt64BE(appended ? layout.maxTime : layout.baseTime));
-    const r = new Cursor(decompress(attributes & 7, this.data.subarray(layout.records)));
-    this.unpackedBytes = r.data.length;
     const records: ConsumerRecord[] = [];
     const leaderEpoch = this.epoch;
     const skipped = Number(from - this.base);
@@ -105,11 +115,16 @@ export class Batch {
 }
 
 class Cursor {
+  data = noData;
   at = 0;
   /** The previous record's header names. Most records repeat them, and decoding one is slow. */
-  private readonly names: string[] = [];
+  private names: string[] = [];
 
-  constructor(readonly data: Buffer) {}
+  reset(data: Buffer): void {
+    this.data = data;
+    this.at = 0;
+    this.names = [];
+  }
 
   varint(): number {
     for (let n = 0, scale = 1; scale < 2 ** 70; scale *= 128) {
@@ -152,3 +167,9 @@ class Cursor {
     return true;
   }
 }
+
+/**
+ * All batches share one cursor. If a full garbage collection finds none alive, V8 discards the
+ * decoder's optimized code, and has to compile it again.
+ */
+const cursor = new Cursor();
