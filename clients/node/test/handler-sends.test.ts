@@ -29,6 +29,15 @@ const handlers: Record<string, [(producer: Producer) => unknown, object?]> = {
   'drops a send': [(p) => void p.send('out', large), tooLarge],
   'returns a send': [(p) => p.send('out', large), tooLarge],
   'awaits only a submit': [(p) => p.submit('out', large), tooLarge],
+  'returns a thenable that drops a send': [
+    (p) => ({
+      then(resolve: () => void): void {
+        void p.send('out', large);
+        resolve();
+      },
+    }),
+    tooLarge,
+  ],
   'drops a submit that is refused': [
     (p) => void p.submit('out', 'v', { partition: 9 }),
     { code: 'INVALID_PARTITION' },
@@ -257,11 +266,20 @@ void test('commit() covers the calls that have returned and wait for their sends
 
 void test('after a truncation, a waiting call covers only the records that remain', () => {
   const p = new Partition({ topic: 't', partition: 0 } as Place);
-  p.unconfirmed.push({ base: 0n, next: 4n, records: undefined });
-  p.unconfirmed.push({ base: 4n, next: 6n, records: undefined });
+  p.sending.push({ base: 0n, end: 4n, next: 4n, records: undefined });
+  p.sending.push({ base: 4n, end: 6n, next: 6n, records: undefined });
   p.continueAt(at(2n));
   assert.deepEqual(
-    p.unconfirmed.links().map(({ item }) => item.next - item.base),
+    p.sending.links().map(({ item }) => item.next - item.base),
     [2n, 0n],
   );
+});
+
+void test('a seek opens nothing for a waiting call whose records were all truncated', () => {
+  const p = new Partition({ topic: 't', partition: 0 } as Place);
+  p.sending.push({ base: 4n, end: 6n, next: 6n, records: undefined });
+  p.continueAt(at(2n));
+  p.open.add({ base: 2n, next: 8n, before: 1, epoch: 2, since: 0 });
+  p.seek(at(9n));
+  assert.equal(p.firstOpen.offset, 9n);
 });

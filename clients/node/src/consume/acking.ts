@@ -225,7 +225,7 @@ export abstract class Acking extends Committing {
 
   /** Waits for the handler calls before an offset that have returned and wait for their sends. */
   protected awaitEarlierCalls(p: Partition, offset: bigint, signal?: AbortSignal): Promise<void> {
-    const ended = (): boolean => !p.sending.first || p.sending.first > offset;
+    const ended = (): boolean => !p.sending.first || p.sending.first.end > offset;
     return this.asked.until(ended, signal);
   }
 

@@ -172,7 +172,7 @@ export class GroupConsumer extends HandingOver {
     } finally {
       this.handlerLoop = undefined;
       this.giveBack(this.withOpen()); // of abandoned calls, and of those whose sends have failed
-      for (const p of this.all()) p.unconfirmed.clear();
+      for (const p of this.all()) p.releaseCalls();
       this.turnEnds = performance.now(); // the poll interval starts now
     }
   }

@@ -3,10 +3,9 @@
 import { setImmediate } from 'node:timers/promises';
 
 import { PartitionError, PulseError } from '../errors.js';
-import type { Link } from '../fifo.js';
 import { rejectGenerated } from '../known-options.js';
 import { topicGone } from '../net/cluster.js';
-import { HandlerCall, outsideCall, type Sends } from '../produce/handler-sends.js';
+import { CallScope, HandlerCall, outsideCall, type Sends } from '../produce/handler-sends.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { warn } from '../thrown.js';
 import { Condition, turnMax } from '../waiting.js';
@@ -189,16 +188,19 @@ export class HandlerLoop {
     const most = Math.ceil(this.runRecords / size) * size;
     const records = this.source.take(p, most, this.handler.enough());
     const context = { signal: cancel.signal };
+    const scope = new CallScope();
     let finished = 0;
     let call: HandlerCall | undefined;
     try {
       while (finished < records.length && this.mayCall(run)) {
-        const batch = records.slice(finished, finished + this.handler.size());
-        const end = finished + batch.length; // the handler may change its array
-        const base = batch[0]?.offset ?? 0n;
+        const start = finished;
+        const end = Math.min(start + this.handler.size(), records.length);
+        const base = records[start]?.offset ?? 0n;
         const next = (records[end - 1]?.offset ?? 0n) + 1n;
-        call = HandlerCall.enter();
-        rejectGenerated(await this.handler.call(batch, context));
+        call = new HandlerCall();
+        rejectGenerated(
+          await scope.run(call, () => this.handler.call(records, start, end, context)),
+        );
         const sends = call.end();
         call = undefined;
         finished = end;
@@ -238,14 +240,17 @@ export class HandlerLoop {
   private awaitSends(run: Run, base: bigint, next: bigint, sends: Sends): void {
     const { p } = run;
     if (!p.sending.first) this.sending.add(p);
-    const link = p.sending.push(next);
+    const kept = p.moves === run.moves ? next : base; // a seek during the call closes its records
+    const link = p.sending.push({ base, end: next, next: kept, records: undefined });
     this.sendingCalls++;
-    const call =
-      p.moves === run.moves ? p.unconfirmed.push({ base, next, records: undefined }) : undefined;
     sends.whenEnded((failure) => {
-      if (!failure) this.confirm(run, call);
-      else if (this.abandoned || !this.source.owns(p)) void sends.leaveToProducers();
-      else this.fail(failure.error);
+      if (failure) {
+        p.failedCalls.push(link.item);
+        if (this.abandoned || !this.source.owns(p)) void sends.leaveToProducers();
+        else this.fail(failure.error);
+      } else {
+        this.confirm(run, link.item);
+      }
       p.sending.remove(link);
       if (!p.sending.first) this.sending.delete(p);
       this.sendingCalls--;
@@ -254,10 +259,7 @@ export class HandlerLoop {
     });
   }
 
-  private confirm({ p, cancel }: Run, call: Link<ReturnedCall> | undefined): void {
-    if (!call || !p.unconfirmed.has(call)) return;
-    p.unconfirmed.remove(call);
-    const { base, next } = call.item;
+  private confirm({ p, cancel }: Run, { base, next }: ReturnedCall): void {
     if (base < next && !cancel.signal.aborted && !this.abandoned) this.source.finish(p, base, next);
   }
 

@@ -20,7 +20,8 @@ export interface Handler {
   size(): number;
   /** Returns the number of records at which no more stored batches are combined. */
   enough(): number;
-  call(records: ConsumerRecord[], context: HandlerContext): unknown;
+  /** Passes the records at the indexes [start, end) to the application. */
+  call(records: ConsumerRecord[], start: number, end: number, context: HandlerContext): unknown;
 }
 
 /** @internal */
@@ -32,7 +33,8 @@ export function recordHandler(
   return {
     size: () => 1,
     enough: () => 1,
-    call([record], context) {
+    call(records, start, _end, context) {
+      const record = records[start];
       if (!record) return undefined;
       cluster.received(record, group);
       if (!cluster.settings.interceptors.length) return handle(record, context);
@@ -56,7 +58,8 @@ export function batchHandler(
   return {
     size,
     enough: size,
-    async call(records, context) {
+    async call(taken, start, end, context) {
+      const records = taken.slice(start, end);
       for (const record of records) cluster.received(record, group);
       const count = records.length;
       const began = performance.now();

@@ -55,6 +55,7 @@ export class OpenSet {
 
   /** Returns copies of the ranges in [base, next). */
   within(base: bigint, next: bigint): OpenRange[] {
+    if (base >= next) return [];
     const copies: OpenRange[] = [];
     for (let i = this.search(base), range; (range = this.ranges[i]) && range.base < next; i++) {
       const copy = from(range, base);

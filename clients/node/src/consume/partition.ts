@@ -29,6 +29,7 @@ export const at = (offset: bigint, epoch = -1): Position => ({ offset, epoch });
 /** A handler call that has returned. It keeps the records [base, next) open. */
 export interface ReturnedCall {
   readonly base: bigint;
+  readonly end: bigint; // the offset after its last record
   next: bigint; // it shrinks if the partition moves back, because those records are read again
   /** Its open records at the first seek. A later seek that skips them opens them again. */
   records: OpenRange[] | undefined;
@@ -39,10 +40,10 @@ export class Partition {
   position = this.next; // to be returned
   readonly open = new OpenSet(); // stays empty without a group
   moves = 0; // counts the moves that have discarded all open records
-  /** The end offset of each handler call that has returned and waits for its sends. */
-  readonly sending = new Fifo<bigint>();
-  /** The calls whose sends are pending or have failed, until their handler loop ends. */
-  readonly unconfirmed = new Fifo<ReturnedCall>();
+  /** The handler calls that have returned and wait for their sends. */
+  readonly sending = new Fifo<ReturnedCall>();
+  /** The calls whose sends have failed, until their handler loop ends. */
+  readonly failedCalls: ReturnedCall[] = [];
   gapStart = -1n; // there are no records from this offset to the position
   start = this.next; // where a group without a committed offset began
   committed = -1n;
@@ -125,16 +126,30 @@ export class Partition {
     this.recovery?.worked();
   }
 
+  /** Returns the calls whose sends have failed or are pending. */
+  private unconfirmed(): ReturnedCall[] {
+    return [...this.failedCalls, ...this.sending.links().map(({ item }) => item)];
+  }
+
+  /** Detaches the unconfirmed calls from their records, so they neither reopen nor finish them. */
+  releaseCalls(): void {
+    this.failedCalls.length = 0;
+    for (const call of this.unconfirmed()) {
+      call.next = call.base;
+      call.records = undefined;
+    }
+  }
+
   /** Continues at another position, and closes the open records without finishing them. */
   move(to: Position, fromEarliest = false): void {
-    this.unconfirmed.clear();
+    this.releaseCalls();
     this.seek(to);
     this.fromEarliest = fromEarliest;
   }
 
   /** Like `move`, but the records of unconfirmed calls are open if they are before the position. */
   seek(to: Position): void {
-    const calls = this.unconfirmed.links().map(({ item }) => item);
+    const calls = this.unconfirmed();
     for (const call of calls) call.records ??= this.open.within(call.base, call.next);
     this.noteSkipped();
     this.open.clear();
@@ -170,7 +185,7 @@ export class Partition {
     this.open.removeFrom(to.offset);
     this.collected.removeFrom(to.offset);
     this.acks.held.removeFrom(to.offset);
-    for (const { item: call } of this.unconfirmed.links())
+    for (const call of this.unconfirmed())
       if (call.next > to.offset) call.next = to.offset > call.base ? to.offset : call.base;
     this.position = to;
     this.gapStart = to.offset;

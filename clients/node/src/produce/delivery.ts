@@ -35,12 +35,10 @@ interface Part {
   receive?: (index: number) => void;
 }
 
-/** Passes a message's result on, if the part has it. */
-function tell(claimant: Claimant, index: number, { from, to, first, receive }: Part): boolean {
-  if (index < from || index >= to) return false;
+/** Passes a message's result on. */
+function tell(claimant: Claimant, index: number, { first, receive }: Part): void {
   receive?.(index);
   claimant.end(first instanceof PulseError ? first : undefined);
-  return true;
 }
 
 /** The result of one batch. Its messages share it, because a promise each would be too slow. */
@@ -48,7 +46,7 @@ export class Outcome {
   /** By index: the offset of the first record with its id. */
   readonly duplicates = new Map<number, bigint>();
   private readonly parts: Part[] = []; // there are several if the batch was split
-  private claims: { index: number; claimant: Claimant }[] | undefined;
+  private claimants: (Claimant | undefined)[] | undefined; // by index, until they have a result
   private changed: Promise<void> | undefined;
   private wake: (() => void) | undefined;
 
@@ -81,13 +79,21 @@ export class Outcome {
     this.parts.push(part);
     this.changed = undefined;
     this.wake?.();
-    this.claims = this.claims?.filter(({ claimant, index }) => !tell(claimant, index, part));
+    const { claimants } = this;
+    if (!claimants) return;
+    for (let index = part.from; index < part.to; index++) {
+      const claimant = claimants[index];
+      if (!claimant) continue;
+      claimants[index] = undefined;
+      tell(claimant, index, part);
+    }
   }
 
   /** @internal */
   claim(index: number, claimant: Claimant): void {
-    for (const part of this.parts) if (tell(claimant, index, part)) return;
-    (this.claims ??= []).push({ index, claimant });
+    const part = this.parts.find(({ from, to }) => index >= from && index < to);
+    if (part) tell(claimant, index, part);
+    else (this.claimants ??= [])[index] = claimant;
   }
 
   /** Waits for a result. The application receives it if `awaited` is set, until the signal aborts. */

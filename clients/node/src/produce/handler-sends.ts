@@ -1,6 +1,6 @@
 /** Ties sends to handler calls: "Sends from a handler" in docs/protocol/behaviour.md. */
 
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { setImmediate } from 'node:timers/promises';
 
 import { PulseError, SendsFailedError } from '../errors.js';
@@ -8,7 +8,7 @@ import { type Delivery, warnOfFailedSend } from './delivery.js';
 import type { Unreported } from './unreported.js';
 import { Watched } from './watched.js';
 
-const current = new AsyncLocalStorage<HandlerCall>();
+const current = new AsyncLocalStorage<HandlerCall | undefined>();
 
 /** Returns the call whose handler is running in this async context. */
 export function runningCall(): HandlerCall | undefined {
@@ -16,8 +16,8 @@ export function runningCall(): HandlerCall | undefined {
   return call?.returned ? undefined : call;
 }
 
-/** Runs a function whose sends belong to no call, and restores the async context afterward. */
-export const outsideCall = <T>(work: () => T): T => current.run(new HandlerCall(true), work);
+/** Runs a function whose sends belong to no call. */
+export const outsideCall = <T>(work: () => T): T => current.run(undefined, work);
 
 /** One send of a call. The call reports its failure in place of a flush or close. */
 export class Send {
@@ -68,9 +68,9 @@ export class Sends {
   returned = false; // the handler has returned
   private queued = 0; // these wait for topic metadata or buffer space
   private pending = 0;
-  private failed: Send[] = [];
+  private failed: Send[] | undefined; // from the first failure on
   private onBuffered: (() => void) | undefined;
-  private onEnd: (() => void) | undefined;
+  private onEnd: ((failure: Send | undefined) => void) | undefined;
 
   begin(topic: string, unreported: Unreported): Send {
     this.queued++;
@@ -83,12 +83,12 @@ export class Sends {
   }
 
   ended(failed: Send | undefined): void {
-    if (failed) this.failed.push(failed);
-    if (!--this.pending) this.onEnd?.();
+    if (failed) (this.failed ??= []).push(failed);
+    if (!--this.pending) this.onEnd?.(this.firstUnreceived());
   }
 
   get succeeded(): boolean {
-    return !this.pending && !this.failed.length;
+    return !this.pending && !this.failed?.length;
   }
 
   get buffered(): boolean {
@@ -105,10 +105,8 @@ export class Sends {
    * Only one callback can wait at a time.
    */
   whenEnded(callback: (failure: Send | undefined) => void): void {
-    this.onEnd = () => {
-      callback(this.firstUnreceived());
-    };
-    if (!this.pending) this.onEnd();
+    if (this.pending) this.onEnd = callback;
+    else callback(this.firstUnreceived());
   }
 
   /** Like `whenEnded`, with a promise. */
@@ -119,13 +117,14 @@ export class Sends {
   }
 
   private firstUnreceived(): Send | undefined {
-    if (this.failed.length) this.failed = this.failed.filter((send) => !send.received);
-    return this.failed[0];
+    this.failed = this.failed?.filter((send) => !send.received);
+    return this.failed?.[0];
   }
 
   /** Throws a producer's failures to a flush or close that the handler itself has called. */
   async report(producer: Unreported): Promise<void> {
-    if (this.failed.length) await setImmediate(); // an error may be on its way to the handler
+    if (!this.failed?.length) return;
+    await setImmediate(); // an error may be on its way to the handler
     const own = this.failed.filter((send) => send.unreported === producer && !send.received);
     this.failed = this.failed.filter((send) => send.unreported !== producer);
     if (own[0]) throw new SendsFailedError(own.length, own[0].topic, PulseError.from(own[0].error));
@@ -134,7 +133,7 @@ export class Sends {
   /** Makes the next flush or close report the failures, because they can't fail the call. */
   async leaveToProducers(): Promise<void> {
     const first = await this.failure();
-    for (const { unreported, topic, error } of this.failed.splice(0))
+    for (const { unreported, topic, error } of this.failed?.splice(0) ?? [])
       unreported.add(topic, PulseError.from(error), 1);
     if (first) warnOfFailedSend(first.topic, PulseError.from(first.error));
   }
@@ -143,18 +142,7 @@ export class Sends {
 /** One call of a handler. */
 export class HandlerCall {
   sends: Sends | undefined; // from the first send on
-
-  constructor(public returned = false) {}
-
-  /**
-   * Starts a call, which the rest of the calling function belongs to until `end`. That function must
-   * run in `outsideCall`. This costs half as much as a `run` for each call.
-   */
-  static enter(): HandlerCall {
-    const call = new HandlerCall();
-    current.enterWith(call);
-    return call;
-  }
+  returned = false;
 
   beginSend(topic: string, unreported: Unreported): Send {
     return (this.sends ??= new Sends()).begin(topic, unreported);
@@ -165,5 +153,24 @@ export class HandlerCall {
     this.returned = true;
     if (this.sends) this.sends.returned = true;
     return this.sends?.succeeded ? undefined : this.sends;
+  }
+}
+
+function enter(call: HandlerCall, handler: () => unknown): Promise<unknown> {
+  current.enterWith(call);
+  // A thenable may start its work in `then`, which must also run in the call's context.
+  return Promise.resolve(handler());
+}
+
+/**
+ * Starts each of a loop's calls in the async context in which this was created. That is cheaper than
+ * `AsyncLocalStorage.run`, which copies the context when it enters and again when it leaves.
+ */
+export class CallScope {
+  private readonly resource = new AsyncResource('PulseMQHandler');
+
+  /** Runs a handler, whose sends belong to the call until that has ended. */
+  run(call: HandlerCall, handler: () => unknown): Promise<unknown> {
+    return this.resource.runInAsyncScope(enter, undefined, call, handler);
   }
 }

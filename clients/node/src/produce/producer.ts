@@ -147,22 +147,36 @@ export class Producer {
       needsRefresh(known, options, now) ||
       !known?.partitions[partitionOf(options) ?? 0]
     ) {
-      const [ownValue, ownOptions] = [copy(value), snapshot(options)];
-      this.queued++;
-      this.cluster.users.add(this);
-      countUnsent(1);
-      const taken = this.admission.then(() => this.admit(name, ownValue, ownOptions, now, send));
-      this.admission = taken.catch(ignore);
-      return race(taken, options.signal);
+      return this.enqueue(name, value, options, now, send);
     }
     const delivery = this.take(known, value, options, now);
     send?.follow(delivery);
-    if (now > this.turnEnds) {
-      this.turnEnds = Infinity;
-      await setImmediate();
-      this.turnEnds = performance.now() + turnMax;
-    }
+    return now > this.turnEnds ? this.afterTurn(delivery) : delivery;
+  }
+
+  /** Lets the event loop run. An `await` in `accept` would slow down the calls that don't wait. */
+  private async afterTurn(delivery: Delivery): Promise<Delivery> {
+    this.turnEnds = Infinity;
+    await setImmediate();
+    this.turnEnds = performance.now() + turnMax;
     return delivery;
+  }
+
+  /** Queues a message that has to wait for metadata, buffer space or an earlier message. */
+  private enqueue(
+    name: string,
+    value: Data,
+    options: SendOptions,
+    since: number,
+    send: Send | undefined,
+  ): Promise<Delivery> {
+    const [ownValue, ownOptions] = [copy(value), snapshot(options)];
+    this.queued++;
+    this.cluster.users.add(this);
+    countUnsent(1);
+    const taken = this.admission.then(() => this.admit(name, ownValue, ownOptions, since, send));
+    this.admission = taken.catch(ignore);
+    return race(taken, options.signal);
   }
 
   /**

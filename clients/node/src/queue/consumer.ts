@@ -11,7 +11,7 @@ import { Member } from '../member.js';
 import type { Cluster } from '../net/cluster.js';
 import type { Abortable, QueueOptions } from '../options.js';
 import { iterateUntil, Pipeable, pipeableLoop } from '../pipeable.js';
-import { HandlerCall, outsideCall, type Sends } from '../produce/handler-sends.js';
+import { CallScope, HandlerCall, outsideCall, type Sends } from '../produce/handler-sends.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { Settlement } from '../protocol/settle.js';
 import { calls } from '../protocol/tables.js';
@@ -162,6 +162,7 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
   private async work(handler: Handler, signal: AbortSignal | undefined): Promise<void> {
     const { leases, cluster } = this;
     const options = { signal };
+    const scope = new CallScope();
     const sendsEnded = new Condition();
     let sending = 0;
     try {
@@ -177,10 +178,11 @@ export class QueueConsumer extends Pipeable<QueueMessage> {
         const pulsemqCall = async (): Promise<void> => {
           rejectGenerated(await handler(message));
         };
-        const call = HandlerCall.enter();
+        const { record } = message;
+        const call = new HandlerCall();
         leases.running.add(message);
         try {
-          await cluster.process(message.record, this.member.join.group, pulsemqCall);
+          await scope.run(call, () => cluster.process(record, this.member.join.group, pulsemqCall));
         } catch (e) {
           void call.end()?.leaveToProducers();
           await this.fail(message, e, pulsemqCall.name);
