@@ -1,6 +1,7 @@
 """The client learns of new leaders from its watches. A backoff here lasts an hour."""
 
 import asyncio
+from typing import Any
 from unittest.mock import patch
 
 import pytest
@@ -10,6 +11,7 @@ from pulsemq import Client, Producer
 from pulsemq._backoff import Backoff
 from pulsemq._dialer import Dialer
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
+from pulsemq._protocol.metadata import MetadataRequest
 from pulsemq._protocol.ping import PingRequest
 from pulsemq._protocol.produce import ProduceRequest
 from pulsemq._protocol.shared import Failure
@@ -86,6 +88,14 @@ def test_lookups_avoid_a_silent_leader_that_keeps_its_connection() -> None:
 
 def test_a_late_watch_closes_the_connection_to_a_broker_that_leads_nothing() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
+        usual = nodes.handlers[MetadataRequest]
+
+        def without_silent_nodes(node: int, request: MetadataRequest) -> object:
+            response: Any = usual(node, request)
+            response.silent_nodes = None
+            return response
+
+        nodes.handlers[MetadataRequest] = without_silent_nodes
         await asyncio.sleep(1)
         nodes.reset_log()
         nodes.silent.add(1)
@@ -95,6 +105,42 @@ def test_a_late_watch_closes_the_connection_to_a_broker_that_leads_nothing() -> 
         assert nodes.ms <= 3500
 
     simulate(test)
+
+
+def test_a_ping_confirms_a_silent_node_that_is_listed_without_news() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        await start(client, nodes)
+        live = await client._cluster.node("consume", 3)
+        nodes.silent.add(3)
+        await asyncio.sleep(1.4)
+        assert not live.failure, "expected the client to wait for the PING"
+        await asyncio.sleep(1.2)
+        assert live.failure
+
+    simulate(test)
+
+
+def test_a_watch_keeps_the_last_working_address_of_a_node() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        await start(client, nodes)
+        client._cluster.brokers[3] = address = ("localhost", 3)
+        await asyncio.sleep(2)
+        assert client._cluster.brokers[3] == address
+
+    simulate(test)
+
+
+def test_the_watches_continue_after_an_unexpected_error(caplog: pytest.LogCaptureFixture) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        await start(client, nodes)
+        with patch.object(client._cluster, "store", side_effect=RuntimeError("unexpected")):
+            elect_node_2(nodes, 0)
+            await asyncio.sleep(1)
+        await asyncio.sleep(1)
+        assert client._cluster.topics["t"].leaders[0] == 2
+
+    simulate(test)
+    assert "a leader watch failed" in caplog.text
 
 
 @pytest.mark.parametrize(("deposed", "lag"), [(False, 3), (True, 1.2)])

@@ -6,9 +6,9 @@ from time import monotonic
 
 from pulsemq._cluster import Cluster
 from pulsemq._connection import Connection
-from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
+from pulsemq._protocol.metadata import MetadataRequest, MetadataResponse, TopicSelection
 from pulsemq._protocol.ping import PingRequest
-from pulsemq._tasks import spawn
+from pulsemq._tasks import log, spawn
 from pulsemq.errors import Disconnected, Error
 
 _INTERVAL = 0.25  # the least time between a watch's requests, unless a response has news
@@ -42,7 +42,9 @@ class LeaderWatch:
                 self._move(index)
             try:
                 news, failed = await self._watch_once(self._nodes[index]), False
-            except Error, TimeoutError:
+            except Exception as e:
+                if not isinstance(e, Error | TimeoutError):
+                    log.exception("a leader watch failed; retrying")
                 news, failed = False, True
                 cluster.watched.pop(self._nodes[index], None)
             pause = 0 if news else next_round - monotonic()
@@ -71,19 +73,27 @@ class LeaderWatch:
                 live = await self._connect(node)
                 known = cluster.read_at
                 request = MetadataRequest(TopicSelection.IDS, [], [], b"", 0, watch_epoch=known)
-                response = await cluster.ask_metadata(request, live, _TIMEOUT)
+                response = await live.ask(request, MetadataResponse, _TIMEOUT)
+            # Replacing addresses would undo the fallback to a node's last working one every second.
+            for broker in response.brokers:
+                cluster.brokers.setdefault(broker.node_id, (broker.host, broker.port))
             cluster.watched[node] = response.metadata_epoch
-            if response.same_leaders or response.metadata_epoch <= known:
-                return False
-            await self._read_topics(live, response.metadata_epoch)
+            news = not response.same_leaders and response.metadata_epoch > known
+            if news:
+                await self._read_topics(live, response.metadata_epoch)
         except TimeoutError:
             if live:
                 self._leave_if_silent(live, [])
             raise
-        for other in cluster.dialer.connections():
-            if other.hello.node_id != node:
-                self._leave_if_silent(other, response.silent_nodes or [])
-        return True
+        self._check_others(node, response.silent_nodes or [], news=news)
+        return news
+
+    def _check_others(self, watched: int, silent: list[int], *, news: bool) -> None:
+        """A broker without news may itself be cut off, so a PING must confirm its silent nodes."""
+        for live in self._cluster.dialer.connections():
+            node = live.hello.node_id
+            if node != watched and (news or node in silent):
+                self._leave_if_silent(live, silent if news else [])
 
     async def _read_topics(self, live: Connection, epoch: int) -> None:
         """Refresh the cached topics by ID, because a name could create a deleted topic again."""
@@ -99,7 +109,7 @@ class LeaderWatch:
                     if cached and cached.id == found.topic_id:
                         cluster.store(found, page.metadata_epoch)
                 request.cursor, more = page.cursor, bool(page.cursor)
-        except Error, TimeoutError:
+        except Exception:
             cluster.read_at = 0
             raise
 
