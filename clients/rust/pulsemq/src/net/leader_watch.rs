@@ -70,6 +70,18 @@ impl Cluster {
         }
     }
 
+    /// Checks the other connections after a watch's response. A broker without news may itself be cut
+    /// off, so a PING must confirm its silent nodes.
+    fn check_others(&self, watched: &Arc<Connection>, silent_nodes: &[u32], has_news: bool) {
+        for other in self.dialer.connections(None).iter().filter(|c| !Arc::ptr_eq(c, watched)) {
+            if has_news {
+                self.leave_if_silent(other, silent_nodes);
+            } else if silent_nodes.contains(&other.hello().node_id) {
+                self.leave_if_silent(other, &[]);
+            }
+        }
+    }
+
     /// Ends a connection to a silent broker, so that its requests go to the new leaders. A leader of
     /// a replicated partition keeps its connection, because the cluster decides when it has failed.
     fn leave_if_silent(&self, live: &Arc<Connection>, silent_nodes: &[u32]) {
@@ -114,6 +126,7 @@ async fn watch_once(weak: &Weak<Cluster>, index: usize) -> Option<bool> {
     let epoch = response.metadata_epoch;
     weak.upgrade()?.watches.lock().both[index].working = Some((live.clone(), epoch));
     if response.same_leaders || epoch <= known {
+        weak.upgrade()?.check_others(&live, &response.silent_nodes, false);
         return Some(false);
     }
     weak.upgrade()?.store_brokers(&response.brokers);
@@ -123,11 +136,7 @@ async fn watch_once(weak: &Weak<Cluster>, index: usize) -> Option<bool> {
         cluster.watches.lock().read_at = 0;
         return None;
     }
-    for other in cluster.dialer.connections(None) {
-        if !Arc::ptr_eq(&other, &live) {
-            cluster.leave_if_silent(&other, &response.silent_nodes);
-        }
-    }
+    cluster.check_others(&live, &response.silent_nodes, true);
     Some(true)
 }
 

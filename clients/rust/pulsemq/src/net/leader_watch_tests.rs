@@ -80,6 +80,7 @@ async fn a_deleted_topic_does_not_keep_the_connection_to_a_silent_leader() {
 #[tokio::test(start_paused = true)]
 async fn a_lookup_leaves_a_silent_broker_that_leads_nothing() {
     let (fake, cluster) = Fake::start(1).await;
+    fake.0.lock().ignores_watches = true; // no broker lists the silent one
     fake.0.lock().partitions[0].leader = 0;
     cluster.doubt("t");
     cluster.topic("t").await.unwrap();
@@ -87,6 +88,18 @@ async fn a_lookup_leaves_a_silent_broker_that_leads_nothing() {
     let node = cluster.any(Role::Produce).await.unwrap().hello().node_id;
     fake.0.lock().silent.push(node);
     retry(4 * SECOND, || cluster.topic("u")).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ping_confirms_a_silent_node_that_is_listed_without_news() {
+    let (fake, cluster) = Fake::start(1).await;
+    sleep(SECOND).await;
+    let live = cluster.node(Role::Consume, 3).await.unwrap();
+    fake.0.lock().silent.push(3);
+    sleep(1400 * MS).await;
+    assert!(live.is_open(), "the client must wait for the PING");
+    sleep(1200 * MS).await;
+    assert!(!live.is_open());
 }
 
 #[tokio::test(start_paused = true)]
