@@ -25,8 +25,8 @@ final class LeaderWatch {
   /** The least time between rounds without news, in case a broker rejects them or doesn't wait. */
   private static final Duration INTERVAL = Duration.ofMillis(250);
 
-  /** How long a broker that is no longer needed may take to show that it is alive. */
-  private static final Duration PING_WAIT = Duration.ofMillis(1500);
+  /** How many intervals a broker that is no longer needed may take to show that it is alive. */
+  private static final int PING_INTERVALS = 6;
 
   private final ConnectionPool pool;
   private final Metadata metadata;
@@ -61,7 +61,8 @@ final class LeaderWatch {
     }
     Deadline next = Deadline.after(INTERVAL);
     long known = metadata.readAt();
-    CompletableFuture<Connection> connecting = pool.forWatch(node);
+    // An error in the stage, such as a thread that can't start, fails only this round.
+    CompletableFuture<Connection> connecting = completedFuture(node).thenCompose(pool::forWatch);
     connecting
         .thenCompose(broker -> metadata.watch(broker, known))
         .orTimeout(TIMEOUT.toMillis(), MILLISECONDS)
@@ -104,17 +105,25 @@ final class LeaderWatch {
       Connection broker, MetadataResponse response, long known) {
     broker.watchedEpoch = response.metadataEpoch();
     if (response.sameLeaders() || response.metadataEpoch() <= known) {
+      checkOthers(broker, response.silentNodes(), false);
       return completedFuture(false);
     }
     return metadata
         .readTopics(broker, response.metadataEpoch())
         .thenApply(
             done -> {
-              pool.open().stream()
-                  .filter(other -> other != broker)
-                  .forEach(other -> leaveIfSilent(other, response.silentNodes()));
+              checkOthers(broker, response.silentNodes(), true);
               return true;
             });
+  }
+
+  /** A broker without news may itself be cut off, so a PING must confirm its silent nodes. */
+  private void checkOthers(Connection watched, List<Long> silent, boolean news) {
+    for (Connection other : pool.open()) {
+      if (other != watched && (news || silent.contains(other.hello().nodeId()))) {
+        leaveIfSilent(other, news ? silent : List.of());
+      }
+    }
   }
 
   /**
@@ -129,13 +138,19 @@ final class LeaderWatch {
     } else if (led.stream().noneMatch(Topic::replicated)) {
       long pingedNanos = System.nanoTime();
       connection.ping();
-      pool.after(
-          PING_WAIT,
-          () -> {
-            if (!connection.heardSince(pingedNanos)) {
-              leave(connection);
-            }
-          });
+      leaveUnlessHeard(connection, pingedNanos, PING_INTERVALS);
+    }
+  }
+
+  /** Counts time in intervals, because a pause of this process is not the broker's fault. */
+  private void leaveUnlessHeard(Connection connection, long pingedNanos, int intervals) {
+    if (connection.heardSince(pingedNanos)) {
+      return;
+    }
+    if (intervals == 0) {
+      leave(connection);
+    } else {
+      pool.after(INTERVAL, () -> leaveUnlessHeard(connection, pingedNanos, intervals - 1));
     }
   }
 

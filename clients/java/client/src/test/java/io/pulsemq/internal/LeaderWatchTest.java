@@ -63,6 +63,31 @@ class LeaderWatchTest {
   }
 
   @Test
+  void aPingConfirmsASilentNodeThatIsListedWithoutNews() throws Exception {
+    leader(Lane.PRODUCE).get();
+    // A watch's first response is news, so both watches must be past it.
+    var settled = List.of(new CompletableFuture<Void>(), new CompletableFuture<Void>());
+    fake.on(
+        Command.METADATA,
+        request -> {
+          if (request.read(MetadataRequest::read).watchEpoch() != 0) {
+            settled.get(request.node() - 1).complete(null);
+          }
+          fake.metadata(request);
+        });
+    for (CompletableFuture<Void> watch : settled) {
+      watch.get();
+    }
+    Connection consuming = leader(Lane.CONSUME).get();
+    cluster.metadata().forget(PARTITION.topic()); // Node 1 now leads nothing that the client knows.
+    var pinged = new CompletableFuture<Void>();
+    fake.on(Command.PING, request -> pinged.complete(null));
+    fake.silentNodes = List.of(1L);
+    pinged.get();
+    consuming.ended().get();
+  }
+
+  @Test
   void aClientLeavesASilentLeaderThatItIsStillDialing() throws Exception {
     leader(Lane.PRODUCE).get();
     fake.frozen = 1;
