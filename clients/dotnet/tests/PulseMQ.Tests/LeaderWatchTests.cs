@@ -29,6 +29,26 @@ internal static class LeaderWatchTests
         await connection.Ended;
     });
 
+    public static Task APingConfirmsASilentNodeThatIsListedWithoutNews() => Run(async (fake, cluster) =>
+    {
+        // A watch's first response is news, so both watches must be past it.
+        await Until(() => cluster.Pool.Watched.Count == 2);
+        var connection = await cluster.Pool.To(2, Lane.Consume);
+        ConcurrentQueue<Request> pings = [];
+        fake.On<PingRequest>(pings.Enqueue);
+        fake.Silent = [2];
+        await Until(() => !pings.IsEmpty);
+        await connection.Ended;
+    });
+
+    public static Task AWatchDoesNotCacheATopicThatWasDroppedMeanwhile() => Run(async (_, cluster) =>
+    {
+        var refreshing = cluster.Metadata.RefreshAll(await cluster.Pool.To(1, Lane.Produce), 2, Deadline.Never);
+        cluster.Metadata.Forget("t");
+        await refreshing;
+        Assert.True(cluster.Metadata.Known("t") is null, "expected no cached topic");
+    });
+
     public static Task ABrokerThatRespondsToThePingKeepsItsConnection() => Run(async (_, cluster) =>
     {
         var connection = await cluster.Pool.To(1, Lane.Consume);

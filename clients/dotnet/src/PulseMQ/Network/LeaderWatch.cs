@@ -31,9 +31,10 @@ internal sealed class LeaderWatch(ConnectionPool pool, Metadata metadata)
                     continue;
                 }
             }
-            catch (MqException)
+            catch (Exception)
             {
-                // The requests that need this broker report its errors.
+                // The requests that need this broker report its errors. Not all of them are an
+                // MqException: creating a socket fails if the process has too many open files.
                 Record(watch, null, 0);
             }
 
@@ -57,18 +58,14 @@ internal sealed class LeaderWatch(ConnectionPool pool, Metadata metadata)
             var request = Metadata.Request([]) with { Selection = TopicSelection.Ids, WatchEpoch = known };
             var response = await deadline.Wait(metadata.Ask(request, connection));
             Record(watch, connection, response.MetadataEpoch);
-            if (response.SameLeaders || response.MetadataEpoch <= known)
+            var news = !response.SameLeaders && response.MetadataEpoch > known;
+            if (news)
             {
-                return false;
+                await metadata.RefreshAll(connection, response.MetadataEpoch, Deadline.After(RoundTimeout));
             }
 
-            await metadata.RefreshAll(connection, response.MetadataEpoch, Deadline.After(RoundTimeout));
-            foreach (var other in pool.Open.Where(each => each.Hello.NodeId != watch.Node))
-            {
-                LeaveIfSilent(other, response.SilentNodes);
-            }
-
-            return true;
+            CheckOthers(watch.Node, response.SilentNodes, news);
+            return news;
         }
         catch (MqException e) when (e.Kind == ErrorKind.Timeout)
         {
@@ -89,6 +86,19 @@ internal sealed class LeaderWatch(ConnectionPool pool, Metadata metadata)
     {
         (watch.Live, watch.Epoch) = (live, epoch);
         pool.Watched = [.. watches.OrderByDescending(each => each.Epoch).Select(each => each.Live).OfType<Connection>()];
+    }
+
+    /// <summary>A broker without news may itself be cut off, so a PING must confirm its silent nodes.</summary>
+    private void CheckOthers(uint watched, IReadOnlyList<uint> silentNodes, bool news)
+    {
+        foreach (var other in pool.Open)
+        {
+            var node = other.Hello.NodeId;
+            if (node != watched && (news || silentNodes.Contains(node)))
+            {
+                LeaveIfSilent(other, news ? silentNodes : []);
+            }
+        }
     }
 
     /// <summary>

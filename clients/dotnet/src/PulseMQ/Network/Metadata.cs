@@ -72,7 +72,10 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
             for (var more = ids.Length > 0; more; more = !request.Cursor.IsEmpty)
             {
                 var page = await deadline.Wait(Ask(request, at));
-                foreach (var found in page.Topics.Where(topic => topic.Error.Code == Code.None))
+
+                // This client may have changed a topic, and so dropped it, since it sent the request.
+                var cached = page.Topics.Where(topic => topics.ContainsKey(topic.Name));
+                foreach (var found in cached.Where(topic => topic.Error.Code == Code.None))
                 {
                     Store(found.Name, page, found);
                 }
