@@ -81,11 +81,34 @@ void test('a send fails over if the brokers ignore its watches', async (t) => {
 });
 
 void test('a lookup leaves a silent broker that leads nothing', async (t) => {
-  const nodes = await start(t, 2);
+  const nodes = await start(t, 2, false); // no broker lists the silent one
   nodes.gone.add(1);
   nodes.stepMs = 5;
   await nodes.finish(nodes.cluster.topic('t', true));
   assertAtMost(nodes, 4000);
+});
+
+void test('a PING confirms a silent node that is listed without news', async (t) => {
+  const nodes = await start(t);
+  const live = await nodes.finish(nodes.cluster.node('consume', 3));
+  nodes.gone.add(3);
+  nodes.stepMs = 5;
+  await nodes.run(1400);
+  assert.equal(live.failure?.code, undefined, 'expected the client to wait for the PING');
+  await nodes.run(1500);
+  assert.match(String(live.failure), /stopped responding/);
+});
+
+void test("a watch moves on if an address leads to the other watch's broker", async (t) => {
+  t.mock.method(Math, 'random', () => 0); // the second watch tries node 2 first
+  const nodes = await Nodes.start(t);
+  nodes.routes.set(2, 1);
+  nodes.cluster.watches.start();
+  await nodes.run(1000);
+  assert.ok(
+    nodes.sent(calls.metadata).some(({ node }) => node === 3),
+    'expected a watch at node 3',
+  );
 });
 
 void test('a silent leader keeps its connection, and lookups avoid it', async (t) => {

@@ -89,7 +89,12 @@ export class LeaderWatches {
     const { brokers, dialer } = this.cluster;
     const address = brokers.get(node);
     if (!address) throw new PulseError('UNREACHABLE', `node ${node} is unknown`);
-    return this.connectionTo(node) ?? dialer.connect('produce', address, { background: true });
+    const live =
+      this.connectionTo(node) ?? (await dialer.connect('produce', address, { background: true }));
+    // Otherwise both watches could stay at the same broker.
+    if (live.hello.nodeId !== node)
+      throw new PulseError('UNREACHABLE', `found node ${live.hello.nodeId} instead of ${node}`);
+    return live;
   }
 
   /** Waits for one response. If it has news, this follows the new leaders and returns true. */
@@ -101,11 +106,19 @@ export class LeaderWatches {
     });
     watch.live = live;
     watch.epoch = response.metadataEpoch;
-    if (response.sameLeaders || watch.epoch <= watchEpoch) return false;
-    await limited(timeoutMs, (signal) => this.readTopics(live, watch.epoch, signal));
-    for (const other of this.cluster.dialer.connections())
-      if (other.hello.nodeId !== live.hello.nodeId) this.leaveIfSilent(other, response.silentNodes);
-    return true;
+    const news = !response.sameLeaders && watch.epoch > watchEpoch;
+    if (news) await limited(timeoutMs, (signal) => this.readTopics(live, watch.epoch, signal));
+    this.checkOthers(watch.node, response.silentNodes ?? [], news);
+    return news;
+  }
+
+  /** A broker without news may itself be cut off, so a PING must confirm its silent nodes. */
+  private checkOthers(watched: number, silentNodes: number[], news: boolean): void {
+    for (const live of this.cluster.dialer.connections()) {
+      const node = live.hello.nodeId;
+      if (node !== watched && (news || silentNodes.includes(node)))
+        this.leaveIfSilent(live, news ? silentNodes : []);
+    }
   }
 
   /** Refreshes the cached topics that are older than an epoch, from a broker that has reached it. */
