@@ -175,7 +175,7 @@ impl Dialer {
                 let outcome = login.present(&live, deadline, self.options.request_timeout).await;
                 match purpose {
                     Purpose::Request => self.state.lock().rejections.note(login, outcome)?,
-                    Purpose::Watch => self.state.lock().rejections.note_watch(login, outcome)?,
+                    Purpose::Watch => self.state.lock().rejections.note_watch(outcome)?,
                 }
             }
             Ok::<_, Error>(live)

@@ -196,3 +196,17 @@ async fn a_watch_does_not_repeat_a_rejected_password_or_use_up_its_grace_period(
     let e = tokio::join!(cluster.node(Role::Consume, 1), reject()).0.err().unwrap();
     assert!(e.temporary(), "{e}");
 }
+
+#[cfg(feature = "security")]
+#[tokio::test(start_paused = true)]
+async fn a_watch_does_not_repeat_a_rejected_token() {
+    let login = Some(crate::Login::token(|| async { Ok::<_, String>("expired".into()) }));
+    let options =
+        crate::ConnectOptions { login, allow_plaintext_token: true, ..Default::default() };
+    let (fake, _cluster) = Fake::start_with(1, options).await;
+    fake.0.lock().mechanisms.push("BEARER".into());
+    let rejection = Failure { code: Code::UNAUTHENTICATED, ..Default::default() };
+    fake.next::<AuthRequest>().await.fail(&rejection);
+    sleep(60 * SECOND).await;
+    assert!(fake.0.lock().calls.is_empty(), "the watch must not authenticate again");
+}

@@ -147,8 +147,8 @@ impl Rejections {
 
     /// Notes the outcome of a watch's login. It doesn't start the grace period, because the
     /// application doesn't see its error.
-    pub fn note_watch(&mut self, login: &Login, outcome: Result<()>) -> Result<()> {
-        outcome.inspect_err(|e| self.of_watch |= login.is_wrong_password(e))
+    pub fn note_watch(&mut self, outcome: Result<()>) -> Result<()> {
+        outcome.inspect_err(|e| self.of_watch |= e.code() == Code::UNAUTHENTICATED)
     }
 
     /// Notes the outcome of a login, and makes a lasting rejection permanent.
