@@ -6,6 +6,7 @@ from contextlib import closing, nullcontext, suppress
 from typing import Any
 
 import pytest
+from scripted_group import Group
 from simulation import Nodes, simulate
 from test_leader_moves import serve_group
 
@@ -84,5 +85,16 @@ def test_close_ends_a_read_that_is_still_starting() -> None:
         await asyncio.sleep(1)
         await consumer.close()
         assert await polling == []
+
+    simulate(test)
+
+
+def test_an_ack_after_the_close_warns(caplog: pytest.LogCaptureFixture) -> None:
+    async def test(client: pulsemq.Client, nodes: Nodes) -> None:
+        consumer = await Group(nodes).join(client, 3)
+        async for record in consumer:
+            await consumer.close()
+            consumer.ack(record)
+        assert caplog.text.count("acked after its consumer was closed") == 1
 
     simulate(test)

@@ -203,6 +203,19 @@ def test_an_unobserved_failure_nacks_the_job_and_is_reported_once(send: Send) ->
     simulate(test)
 
 
+def test_a_failed_send_names_the_message_of_its_handler() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        producer, consumer = client.producer(), await Group(nodes).join(client, 3)
+        with refusing(nodes, Code.NOT_ALLOWED, ProduceRequest), pytest.raises(Refused) as raised:
+            await consumer.handle(lambda _: submit(producer))
+        assert raised.value.__notes__ == [
+            "a send of the handler failed, so its message will be redelivered "
+            "(group 'g', topic 't', partition 0, offset 0)"
+        ]
+
+    simulate(test)
+
+
 def test_a_task_gets_the_whole_error_of_a_failed_lookup() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         async def handler(_: object) -> None:

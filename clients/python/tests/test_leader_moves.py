@@ -1,6 +1,7 @@
 """The client follows a leader without backing off. By default, a backoff here lasts an hour."""
 
 import asyncio
+import re
 from types import SimpleNamespace
 from typing import Any
 
@@ -23,6 +24,7 @@ from pulsemq._protocol.metadata import MetadataRequest
 from pulsemq._protocol.produce import ProduceRequest
 from pulsemq._protocol.settle import SettleRequest
 from pulsemq._protocol.shared import Failure, LeaderHint
+from pulsemq._tasks import spawn
 from pulsemq.errors import Code, DeliveryTimeout, Disconnected, Refused, Unreachable
 
 SHUTTING_DOWN = Failure(Code.SHUTTING_DOWN, "")
@@ -173,6 +175,30 @@ def test_a_worker_leases_and_acks_at_the_new_leader() -> None:
         assert route(nodes, SettleRequest) == [1, 2]
         assert any(s.node == 2 and s.request.credit_records for s in nodes.sent(LeaseRequest))
 
+    simulate(test)
+
+
+@pytest.mark.parametrize("wait", [False, True])
+def test_a_loop_continues_after_an_ack_that_the_old_leader_stored(
+    wait: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        serve_group(nodes)
+        lost = SimpleNamespace(error=Failure(Code.LEASE_LOST, ""))
+        nodes.handlers[SettleRequest] = lambda *_: SimpleNamespace(ranges=[lost])
+        reject_on_node_1(nodes, SettleRequest, hint(2))
+        worker, loop = client.queue_consumer("g", "t"), asyncio.get_running_loop()
+        loop.call_later(0.1, push, nodes)
+        loop.call_later(5, lambda: spawn(worker.close()))
+        async for job in worker:
+            if wait:
+                with pytest.raises(Refused, match=text):
+                    await job.ack()
+            else:
+                job.ack(wait=False)
+        assert bool(re.search(text, caplog.text)) != wait
+
+    text = "topic 't' partition 0 .* may have been stored.* can continue"
     simulate(test)
 
 

@@ -36,7 +36,7 @@ class Acking(Reading):
         self._manual = False  # whether many reads may be open
         self._poll_interval = self._overdue_at = 0.0  # no message is overdue before _overdue_at
         self._acks: deque[Record | list[Record]] = deque()
-        self._wake: Callable[[], object] | None = None  # set while a handover waits for acks
+        self._wake: Callable[[], object] | None = None  # the next ack calls it
         self._has_acked = False
         self._closed_with: dict[tuple[str, int], Partition] = {}  # owned when close was called
         # The last read has the open messages of _at_hand from this offset on.

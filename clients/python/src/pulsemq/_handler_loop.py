@@ -233,6 +233,8 @@ class HandlerLoop:
             self._close_calls(calls)
         else:
             for call in calls:
+                if not self._failure:
+                    failure.add_note(_failed_send_note(consumer._group, call))
                 call.forget_sends()
                 consumer._give_back_call(call)
                 self._stop(failure)
@@ -269,6 +271,14 @@ class HandlerLoop:
             self._consumer._apply_acks()
             p.collected.copy(p.open, call.offsets.start, end)
         p.open.close(call.offsets.start, end)
+
+
+def _failed_send_note(group: str | None, call: Call) -> str:
+    topic, _, number = call.partition.place
+    return (
+        "a send of the handler failed, so its message will be redelivered "
+        f"(group {group!r}, topic {topic!r}, partition {number}, offset {call.offsets.start})"
+    )
 
 
 def _needs_decision(e: Error) -> bool:

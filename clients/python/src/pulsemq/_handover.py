@@ -151,6 +151,8 @@ class HandingOver(Committing):
         self._cancel_calls(self._owned(gone))
         await self._revoke(self._owned(gone))
         gone = self._forget(gone)
+        if self._closed and not self._partitions:
+            self._wake = self._warn_late_ack
         if self._group_commits:
             await self._commit_revoked(gone, seconds)
         if not self._closed:
@@ -169,6 +171,13 @@ class HandingOver(Committing):
         finally:
             self._committing_revoked = False
             self._asked.notify()
+
+    def _warn_late_ack(self) -> None:
+        log.warning(
+            "a message was acked after its consumer was closed; "
+            "the next consumer repeats it unless it is committed (group %r)",
+            self._group,
+        )
 
     def _warn_moved(
         self, partitions: list[Partition], interrupted: Container[Partition] = ()

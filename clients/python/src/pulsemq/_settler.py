@@ -157,8 +157,8 @@ class Settler:
                     return [(await self._settle([r], maybe_stored=maybe_stored))[0] for r in ranges]
                 return [e] * len(ranges)
             return [
-                _error_of(sent, result.error, maybe_stored) if result.error.code else None
-                for sent, result in zip(ranges, answer.ranges, strict=False)
+                _error_of(self._place, sent, got.error, maybe_stored) if got.error.code else None
+                for sent, got in zip(ranges, answer.ranges, strict=False)
             ]
 
         try:
@@ -171,15 +171,16 @@ class Settler:
             return [error] * len(ranges)
 
 
-def _error_of(sent: SettledRange, failure: Failure, maybe_stored: bool) -> Error:
+def _error_of(place: Place, sent: SettledRange, failure: Failure, maybe_stored: bool) -> Error:
     """The broker also returns LEASE_LOST for an outcome that it has already stored."""
     if not maybe_stored or failure.code != Code.LEASE_LOST or sent.outcome == Settlement.EXTEND:
         return Refused(failure)
     error = Refused.of(
         Code.LEASE_LOST,
-        f"the outcome for offsets [{sent.base_offset}, {sent.next_offset}) may have been stored: "
+        f"the outcome for topic {place.topic!r} partition {place.number} "
+        f"offsets [{sent.base_offset}, {sent.next_offset}) may have been stored: "
         "it was resent after a connection loss or a leader change, "
-        "and the job was already settled or delivered again",
+        "and the job was already settled or delivered again; the application can continue",
     )
     error.maybe_settled = True
     return error

@@ -1,9 +1,10 @@
-"""The signal handlers of a worker.
+"""Signal handlers.
 
-A forked child gets the earlier handler for SIGTERM back, or it would ignore multiprocessing's
-terminate. It still ignores SIGINT, so that Ctrl-C lets its job finish.
+A worker installs its own. A forked child gets the earlier handler for SIGTERM back, or it would
+ignore multiprocessing's terminate. It still ignores SIGINT, so that Ctrl-C lets its job finish.
 """
 
+import inspect
 import os
 import signal
 import threading
@@ -13,6 +14,23 @@ from typing import Any
 
 _replaced: dict[signal.Signals, Any] = {}
 _forking = threading.local()
+
+
+def in_signal_handler() -> bool:
+    """Return whether the calling code has interrupted its own thread.
+
+    Python has no function for this, but it passes a signal handler the frame that it interrupts.
+    """
+    frame = inspect.currentframe()
+    while frame and (caller := frame.f_back):
+        names, rest, _, values = inspect.getargvalues(frame)
+        arguments = [values.get(name) for name in names]
+        if rest and isinstance(more := values.get(rest), tuple):
+            arguments += more
+        if any(argument is caller for argument in arguments):
+            return True
+        frame = caller
+    return False
 
 
 @contextmanager

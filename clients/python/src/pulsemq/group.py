@@ -310,20 +310,24 @@ class GroupConsumer(HandingOver):
             self._reader.add_done_callback(lambda _: self._abandon())
         await self._close(timeout)
 
-    async def _close(self, timeout: float) -> None:
+    def _begin_closing(self, timeout: float) -> asyncio.Task[None]:
         if self._ending is None:
             self._stop_reading()
             self._closed_with = self._partitions.copy()
             self._ending = spawn(self._end(monotonic() + timeout))
             if self._handler_loop:
                 self._handler_loop.watch(self._ending)
+        return self._ending
+
+    async def _close(self, timeout: float) -> None:
+        ending = self._begin_closing(timeout)
         if isinstance(caller := current_call.get(), Call) and caller in self._calls.values():
             if timeout > 0:
                 return
             caller.task = None  # it has to finish closing the client
         if timeout <= 0:
             self._stop_waiting_for_calls()
-        await asyncio.shield(self._ending)
+        await asyncio.shield(ending)
 
     def _stop_waiting_for_calls(self) -> None:
         running = [c.partition for c in (*self._calls.values(), *self._sending) if not c.canceled]

@@ -30,6 +30,7 @@ from pulsemq._reading import Reading
 from pulsemq._reply import Reply
 from pulsemq._row import LazyRecord
 from pulsemq._send_future import BatchFuture, SendFuture
+from pulsemq._signals import in_signal_handler
 from pulsemq._tasks import keeping, spawn
 from pulsemq._threads import relay
 from pulsemq._unreported import raise_together
@@ -300,10 +301,17 @@ class GroupConsumer(Consumer):
     def __init__(self, loop: Loop, consumer: pulsemq.GroupConsumer) -> None:
         super().__init__(loop, consumer)
         self._member = consumer
+        self._close_begun = False  # by a signal handler, so the next empty read finishes it
 
     def __iter__(self) -> Iterator[Record]:
         self._loop.call(self._member._start_loop)
         return BlockingLoop(self._member, self.__next__)
+
+    def _read(self, most: int | None, timeout: float | None, *, loop: bool) -> list[Record]:
+        records = super()._read(most, timeout, loop=loop)
+        if self._close_begun and not records:
+            self.close()
+        return records
 
     def ack(self, records: Record | Iterable[Record]) -> None:
         """Mark messages as processed, as pulsemq.GroupConsumer.ack does. Any thread may call it."""
@@ -344,12 +352,23 @@ class GroupConsumer(Consumer):
 
         This first waits for the running handlers, and for the acks of another thread's last
         read. If a handler calls this, it only begins the close.
+
+        So does a signal handler that has interrupted the reading thread. That thread can still ack
+        its current messages, and its next read ends the loop once the consumer is closed.
         """
-        reader = self._reader
-        if not reader or reader is threading.current_thread() or not reader.is_alive():
-            self._loop.post(self._member._abandon)
+        reader, caller = self._reader, threading.current_thread()
+        if reader is caller and in_signal_handler():
+            self._close_begun = True
+            self._loop.post(partial(self._member._begin_closing, timeout))
+            return
+
+        async def close() -> None:
+            if not reader or reader is caller or not reader.is_alive():
+                self._member._abandon()
+            await self._member._close(timeout)
+
         if not self._loop.ended:
-            self._loop.wait(lambda: self._member._close(timeout))
+            self._loop.wait(close)
 
 
 class QueueMessage(_Blocking, LazyRecord):
@@ -423,11 +442,12 @@ class QueueConsumer(_Closing):
         super().__init__(loop, consumer)
         self._consumer = consumer
         self._looping: list[int] = []  # the thread ID of each running loop
-        self._closers: set[int] = set()  # the threads that called close from their loop
+        self._closers: set[int] = set()  # the threads whose close has only begun
+        self._main_thread_polls = False  # signal handlers run on that thread
 
     def poll(self, timeout: float | None = None) -> QueueMessage | None:
         """Wait for a job, which you must then settle."""
-        message = self._loop.wait(lambda: _or_none(self._consumer._take(), timeout))
+        message = self._poll(self._consumer._take, timeout)
         return QueueMessage._wrap(self._loop, [message])[0] if message else None
 
     def poll_batch(self, batch_size: int, timeout: float | None = None) -> list[QueueMessage]:
@@ -435,7 +455,16 @@ class QueueConsumer(_Closing):
 
         The list is empty after the timeout or if the consumer is closed.
         """
-        return self._loop.wait(lambda: _or_none(self._next_batch([], batch_size), timeout)) or []
+        return self._poll(partial(self._next_batch, [], batch_size), timeout) or []
+
+    def _poll[T](self, take: Callable[[], Awaitable[T]], timeout: float | None) -> T | None:
+        thread = threading.get_ident()
+        if thread == threading.main_thread().ident:
+            self._main_thread_polls = True
+        taken = self._loop.wait(lambda: _or_none(take(), timeout))
+        if not taken and thread in self._closers:
+            super().close()
+        return taken
 
     async def _next_batch(
         self, current: list[pulsemq.QueueMessage], batch_size: int
@@ -515,9 +544,11 @@ class QueueConsumer(_Closing):
 
         If this thread is in a loop over the consumer, as a signal handler may be, close returns
         immediately. The loop then ends after its current job or batch, once the consumer is closed.
+        The same applies to a signal handler that has interrupted a thread that polls.
         """
         self._loop.post(partial(self._consumer._before_close, None, sys.exception()))
-        if threading.get_ident() in self._looping:
+        interrupted = self._main_thread_polls and in_signal_handler()
+        if interrupted or threading.get_ident() in self._looping:
             self._closers.add(threading.get_ident())
             self._loop.post(partial(self._consumer._begin_closing, timeout))
         else:
@@ -620,6 +651,10 @@ class Client(_Closing):
         _open[self] = os.getpid()
 
     async def _drain(self) -> None:
+        """Finish the closes that a signal handler has begun, and wait for the buffered messages."""
+        for user in list(self._client._cluster.users):
+            if isinstance(user, pulsemq.GroupConsumer | pulsemq.QueueConsumer) and user._ending:
+                await user.close(0)
         await asyncio.gather(*(producer._drain() for producer in self._client._producers()))
 
     @overload
