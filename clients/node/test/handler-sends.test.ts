@@ -26,7 +26,10 @@ const tooLarge = { code: 'BATCH_TOO_LARGE' };
 
 /** Each handler makes a send that fails. The error is the call's, unless the handler receives it. */
 const handlers: Record<string, [(producer: Producer) => unknown, object?]> = {
-  'drops a send': [(p) => void p.send('out', large), tooLarge],
+  'drops a send': [
+    (p) => void p.send('out', large),
+    { ...tooLarge, note: /^a send of the handler failed.*"in".* offset 1\)$/ },
+  ],
   'returns a send': [(p) => p.send('out', large), tooLarge],
   'awaits only a submit': [(p) => p.submit('out', large), tooLarge],
   'returns a thenable that drops a send': [

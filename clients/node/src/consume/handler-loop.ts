@@ -7,6 +7,7 @@ import { rejectGenerated } from '../known-options.js';
 import { topicGone } from '../net/cluster.js';
 import { CallScope, HandlerCall, outsideCall, type Sends } from '../produce/handler-sends.js';
 import type { ConsumerRecord } from '../records/record.js';
+import { nameOf } from '../recovery.js';
 import { warn } from '../thrown.js';
 import { Condition, turnMax } from '../waiting.js';
 import { warnOfHungCalls } from './group-warnings.js';
@@ -181,6 +182,11 @@ export class HandlerLoop {
     this.failed.abort();
   }
 
+  private failBySend(error: unknown, p: Partition, offset: bigint): void {
+    const note = `a send of the handler failed, so its message will be redelivered (${nameOf(p.place)}, offset ${offset})`;
+    this.fail(error instanceof Error && !this.failure ? Object.assign(error, { note }) : error);
+  }
+
   private async work(run: Run): Promise<void> {
     const { p, cancel } = run;
     const began = run.calledAt;
@@ -247,7 +253,7 @@ export class HandlerLoop {
       if (failure) {
         p.failedCalls.push(link.item);
         if (this.abandoned || !this.source.owns(p)) void sends.leaveToProducers();
-        else this.fail(failure.error);
+        else this.failBySend(failure.error, p, base);
       } else {
         this.confirm(run, link.item);
       }
