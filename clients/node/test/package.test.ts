@@ -49,6 +49,7 @@ void test('the package is installed and used', async (t) => {
       'booked 20 euros',
       'inserted /home',
       'counted /home',
+      '/cart',
       'billed two chairs',
     ],
   );

@@ -25,6 +25,7 @@ def test_readme(broker: Broker) -> None:
         "shipped b'two chairs'\n",
         "[b'3.5', b'4.0']\n",
         "booked b'12.50'\n",
+        "[b'/home']\n",
         "[b'home', b'cart', b'pay']\n",
         "b'invoice for two chairs'\n",
     ]
