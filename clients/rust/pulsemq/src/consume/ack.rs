@@ -7,7 +7,6 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Reader;
-use super::open_set::Run;
 use super::state::{Partition, PartitionId, State};
 use crate::waiting::Guard;
 use crate::{Error, ErrorKind, Record, TopicPartition};
@@ -71,6 +70,7 @@ impl Deadlines {
 
 impl Partition {
     /// Finishes open messages. A partition that awaits a rewind has already given them back.
+    #[inline]
     pub fn finish(&mut self, offsets: Range<i64>) {
         if !self.acks.rewind {
             self.open.remove(offsets);
@@ -126,17 +126,17 @@ impl State {
     }
 }
 
-/// Finishes one message if it passes a check.
+/// Finishes one message if its partition and its leader epoch pass a check.
 #[inline]
 pub fn ack(
     state: &mut Guard<'_, State>,
     id: PartitionId,
     offset: i64,
-    check: impl FnOnce(&Partition, Run) -> bool,
+    check: impl FnOnce(&Partition, i32) -> bool,
 ) {
     let Some(p) = state.partitions.get_mut(&id) else { return };
-    let message = p.open.get(offset).or_else(|| p.collected.get(offset));
-    if !message.is_some_and(|message| check(p, message)) {
+    let epoch = p.open.epoch_of(offset).or_else(|| p.collected.epoch_of(offset));
+    if !epoch.is_some_and(|epoch| check(p, epoch)) {
         return;
     }
     p.finish(offset..offset + 1);
@@ -164,17 +164,18 @@ impl Reader {
     /// truncation, it never finishes the new message at the same offset.
     pub fn ack(&self, record: &Record) {
         let (state, Record { topic, partition, offset, .. }) = (&mut self.0.state.lock(), record);
+        let origin = state.origins.of(record);
         // The partition of the last read needs no lookup by name.
         let is_own = |id: &PartitionId| {
-            let name = state.partitions.get(id).map(|p| &p.place.name);
-            name.is_some_and(|name| name.partition == *partition && name.topic == *topic)
+            state.partitions.get(id).zip(origin).is_some_and(|(p, origin)| {
+                p.place.name.partition == *partition && origin.has_topic_of(&p.place)
+            })
         };
         let by_name =
             || state.find(&TopicPartition { topic: topic.clone(), partition: *partition });
         if let Some(id) = state.at_hand.map(|read| read.id).filter(is_own).or_else(by_name) {
-            let origin = state.origins.of(record);
-            ack(state, id, *offset, |p, run| {
-                origin.is_none_or(|origin| origin.includes(&p.place, run))
+            ack(state, id, *offset, |p, epoch| {
+                origin.is_none_or(|origin| origin.includes(&p.place, epoch))
             });
         }
     }

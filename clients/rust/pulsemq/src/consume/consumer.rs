@@ -39,7 +39,7 @@ impl futures_core::Stream for Consumer {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
-        this.reader.poll_recv(&mut this.ticket, None, cx)
+        this.reader.poll_recv(&mut this.ticket, cx)
     }
 }
 

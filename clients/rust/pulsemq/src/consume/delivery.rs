@@ -66,14 +66,23 @@ impl GroupDelivery {
 }
 
 impl Drop for GroupDelivery {
+    #[inline]
     fn drop(&mut self) {
-        let (Some((id, moves)), offset) = (self.source, self.record.offset) else { return };
-        let mut state = self.reader.0.state.lock();
+        if let Some((id, moves)) = self.source {
+            self.reader.abandon(id, moves, self.record.offset);
+        }
+    }
+}
+
+impl Reader {
+    /// Gives back a delivery that was dropped without an ack, and makes the next read fail.
+    fn abandon(&self, id: PartitionId, moves: u64, offset: i64) {
+        let mut state = self.0.state.lock();
         let Some(p) = state.partitions.get(&id) else { return };
         if offset < p.valid_below(moves) && !p.acks.rewind && p.open.get(offset).is_some() {
             let e = unfinished(&p.place.name, offset, "before it was dropped", ADD_ACK);
             state.dropped.get_or_insert(e);
-            self.reader.give_back(&mut state, id, offset);
+            self.give_back(&mut state, id, offset);
             state.notify();
         }
     }
@@ -94,15 +103,16 @@ impl std::fmt::Debug for GroupDelivery {
 }
 
 impl Reader {
-    #[inline]
     pub(super) fn poll_delivery(
         &self,
         ticket: &mut Ticket,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<GroupDelivery>>> {
-        let mut source = None;
-        let item = self.poll_recv(ticket, Some(&mut source), cx);
-        item.map_ok(|record| GroupDelivery { record, reader: self.clone(), source })
+        self.poll_read(ticket, true, cx, |record, source| GroupDelivery {
+            record,
+            reader: self.clone(),
+            source,
+        })
     }
 }
 

@@ -66,7 +66,15 @@ impl OpenSet {
         self.first_from(offset).filter(|run| run.start.offset == offset)
     }
 
+    /// Returns the leader epoch of a message, if the set has it.
+    #[inline]
+    pub fn epoch_of(&self, offset: i64) -> Option<i32> {
+        let run = self.0.get(self.search(offset))?;
+        (run.start.offset <= offset).then_some(run.end.epoch)
+    }
+
     /// Returns the index of the first run that ends after an offset.
+    #[inline]
     fn search(&self, offset: i64) -> usize {
         match self.first() {
             Some(first) if first.end.offset <= offset => {
@@ -80,8 +88,15 @@ impl OpenSet {
     #[inline]
     pub fn add(&mut self, run: Run) {
         if self.is_empty() {
-            return self.0.push_back(run);
+            self.0.push_back(run);
+        } else {
+            self.merge(run);
         }
+    }
+
+    /// Inserts a run in order, or extends the run before it.
+    #[inline(never)] // so that the usual case of `add` is inlined
+    fn merge(&mut self, run: Run) {
         let index = match self.0.back() {
             Some(last) if run.start.offset < last.end.offset => self.search(run.start.offset),
             _ => self.0.len(),
@@ -112,8 +127,15 @@ impl OpenSet {
     #[inline]
     pub fn remove(&mut self, Range { start, end }: Range<i64>) {
         if self.0.len() == 1 && start <= self.0[0].start.offset && self.0[0].end.offset <= end {
-            return self.0.clear(); // a loop acks its only open message
+            self.0.clear(); // a loop acks its only open message
+        } else {
+            self.cut(start..end);
         }
+    }
+
+    /// Removes, shortens or splits the runs that overlap a range.
+    #[inline(never)] // so that the usual case of `remove` is inlined
+    fn cut(&mut self, Range { start, end }: Range<i64>) {
         let mut index = self.search(start);
         while let Some(&run) = self.0.get(index).filter(|run| start.max(run.start.offset) < end) {
             match (run.start.offset < start, end < run.end.offset) {
@@ -157,6 +179,7 @@ fn an_open_set_agrees_with_a_plain_set() {
         let found = set.first_from(from).map(|run| (run.start.offset, run.start.epoch));
         let expected = model.range(from..).next().map(|open| (*open, after(open - 1).epoch));
         assert_eq!(found, expected);
+        assert_eq!(set.epoch_of(from), model.get(&from).map(|open| after(*open).epoch));
     }
 }
 

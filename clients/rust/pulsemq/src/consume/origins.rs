@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use super::open_set::Run;
 use crate::Record;
 use crate::net::Place;
 
@@ -17,9 +16,14 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// Returns whether a partition's messages come from this origin.
-    pub fn includes(self, place: &Place, run: Run) -> bool {
-        self == Self { topic_id: place.topic_id, epoch: run.end.epoch }
+    /// Returns whether a partition belongs to this origin's topic.
+    pub fn has_topic_of(&self, place: &Place) -> bool {
+        self.topic_id == place.topic_id
+    }
+
+    /// Returns whether a partition's messages with a leader epoch come from this origin.
+    pub fn includes(&self, place: &Place, epoch: i32) -> bool {
+        self.has_topic_of(place) && self.epoch == epoch
     }
 }
 
@@ -42,6 +46,7 @@ impl Origins {
     }
 
     /// Returns a record's origin, or `None` if the application has built the record.
+    #[inline]
     pub fn of(&self, record: &Record) -> Option<Origin> {
         self.0.iter().rfind(|(_, name)| Arc::ptr_eq(name, &record.topic)).map(|(origin, _)| *origin)
     }

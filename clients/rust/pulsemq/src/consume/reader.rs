@@ -72,17 +72,26 @@ impl Reader {
     /// [`commit_interval`](crate::GroupOptions::commit_interval) to `None`.
     pub async fn recv(&self) -> Option<Result<Record>> {
         let mut waiter = self.0.state.watch();
-        poll_fn(|cx| self.poll_recv(&mut waiter.ticket, None, cx)).await
+        poll_fn(|cx| self.poll_recv(&mut waiter.ticket, cx)).await
     }
 
-    /// Makes one read. A group's stream passes `source`, which gets the record's partition and its
-    /// number of moves. Such a record doesn't block the next read, because its drop is noticed.
     pub(super) fn poll_recv(
         &self,
         ticket: &mut Ticket,
-        source: Option<&mut Option<(PartitionId, u64)>>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Record>>> {
+        self.poll_read(ticket, false, cx, |record, _| record)
+    }
+
+    /// Makes one read. In a group, `wrap` also gets the record's partition and its number of moves.
+    /// A streamed record doesn't block the next read, because its drop is noticed.
+    pub(super) fn poll_read<T>(
+        &self,
+        ticket: &mut Ticket,
+        streamed: bool,
+        cx: &mut Context<'_>,
+        wrap: impl FnOnce(Record, Option<(PartitionId, u64)>) -> T,
+    ) -> Poll<Option<Result<T>>> {
         let budget = ready!(tokio::task::coop::poll_proceed(cx));
         let mut state = self.0.state.lock();
         let now = self.0.group.is_some().then(Instant::now);
@@ -96,17 +105,18 @@ impl Reader {
         let item = self.take(&mut state, now);
         if now.is_some() {
             state.away_since = now.filter(|_| item.is_some());
-            end_read(&mut state, previous, source);
+            end_read(&mut state, previous, streamed);
         }
         if item.is_none() && !state.closed {
             return state.pending(ticket, cx);
         }
+        let source = state.at_hand.map(|read| (read.id, read.moves));
         drop(state);
         budget.made_progress();
         if let Some(Ok(record)) = &item {
             self.0.cluster.received(record, self.0.group.as_deref());
         }
-        Poll::Ready(item)
+        Poll::Ready(item).map_ok(|record| wrap(record, source))
     }
 
     /// Starts a group's read. It returns `Some` if the read ends at once, with or without an error.
@@ -130,6 +140,7 @@ impl Reader {
     }
 
     /// Returns the next record or error, if there is one. Only a group needs the time.
+    #[inline(always)] // each call in between would copy the record
     pub(super) fn take(&self, state: &mut State, now: Option<Instant>) -> Option<Result<Record>> {
         if let Some((deadlines, now)) = state.deadlines.as_mut().zip(now) {
             deadlines.advance(now);
@@ -264,17 +275,11 @@ impl Reader {
 
 /// Notes what a group's read has returned. `previous` is the partition of the read before it.
 #[inline]
-fn end_read(
-    state: &mut Guard<'_, State>,
-    previous: Option<PartitionId>,
-    source: Option<&mut Option<(PartitionId, u64)>>,
-) {
+fn end_read(state: &mut Guard<'_, State>, previous: Option<PartitionId>, streamed: bool) {
     let State { at_hand, last_read, manual, .. } = &mut **state;
     if let Some(read) = at_hand {
-        match source {
-            Some(source) => (*source, read.streamed) = (Some((read.id, read.moves)), true),
-            None => read.blocks_next = !*manual,
-        }
+        read.streamed = streamed;
+        read.blocks_next = !streamed && !*manual;
         if *manual {
             *last_read = Some(read.id);
         }

@@ -164,7 +164,7 @@ impl Partition {
     }
 
     /// Returns the next record of the current batch. With a deadline, the record becomes open.
-    #[inline]
+    #[inline(always)]
     fn next_decoded(&mut self, due: Option<Instant>) -> Option<Record> {
         while let Some(record) = self.prefetched.records.pop_front() {
             if record.offset >= self.position.offset {
@@ -370,6 +370,7 @@ impl State {
     }
 
     /// Returns the next record or error, if there is one. A turn lasts about `turn_bytes_max`.
+    #[inline(always)] // each call in between would copy the record
     pub fn take(&mut self, turn_bytes_max: usize) -> Option<Result<Record>> {
         let due = self.due();
         loop {

@@ -122,7 +122,7 @@ impl GroupConsumer {
         let Some(run) = p.open.get(*offset) else {
             return reject("an ack or its handler has finished it, so an abort can't redeliver it");
         };
-        if origin.is_some_and(|origin| !origin.includes(&p.place, run)) {
+        if origin.is_some_and(|origin| !origin.includes(&p.place, run.end.epoch)) {
             return reject("the log was truncated, and another record now has that offset");
         } else if p.acks.in_doubt.is_some() {
             return reject("the outcome of an earlier transaction is unknown; call recv again");
