@@ -32,7 +32,6 @@ import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.SequencedSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
@@ -86,8 +85,8 @@ final class GroupOffsets {
     /** The first offset of the last read, or {@code Long.MAX_VALUE} if it had none here. */
     long readFrom = Long.MAX_VALUE;
 
-    /** The handler calls that have returned, and wait for their sends. The oldest is first. */
-    final SequencedSet<HandlerCalls.Call> sending = new LinkedHashSet<>();
+    /** The handler calls that have returned, and wait for their sends. */
+    final SendingCalls sending = new SendingCalls();
 
     /**
      * The first open offset of each such call at the time of a seek. No commit passes it until the
@@ -133,6 +132,12 @@ final class GroupOffsets {
     void setProcessed(Place place) {
       processed = place;
       advanced = false;
+    }
+
+    /** Ends a call's hold through a seek, and returns the held offset if there was one. */
+    @Nullable Long releaseHold(HandlerCalls.Call call) {
+      // Even an empty map would compute the call's identity hash, which is slow the first time.
+      return heldThroughSeek.isEmpty() ? null : heldThroughSeek.remove(call);
     }
 
     /** Returns whether the application is expected to ack some of the records. */

@@ -60,6 +60,10 @@ final class HandlerCalls {
 
     State state = State.RUNNING;
 
+    // The call's neighbors in its partition's SendingCalls.
+    @Nullable Call previous;
+    @Nullable Call next;
+
     /** Whether the member has left its group during this call. It leaves only once for each. */
     private boolean leftBehind;
 
@@ -96,11 +100,11 @@ final class HandlerCalls {
       return System.nanoTime() - startedNanos > interval.toNanos();
     }
 
-    private void interrupt(State next) {
+    private void interrupt(State reason) {
       if (!wasInterrupted()) {
         thread.interrupt();
       }
-      state = next;
+      state = reason;
     }
   }
 

@@ -154,7 +154,7 @@ final class HandlerLoop {
   private void sendsEnded(Call call, HandlerSends sends) {
     synchronized (fetcher) {
       handout.calls.endSending(call);
-      Long held = call.progress.heldThroughSeek.remove(call);
+      Long held = call.progress.releaseHold(call);
       if (held != null && sends.hasFailed()) {
         handout.positions.undoSeeks(call.progress, held);
       }
