@@ -3,6 +3,7 @@
 import signal
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator
 from contextlib import ExitStack
 from typing import Any
@@ -24,6 +25,10 @@ def blocking(shared_broker: Broker, topic: str) -> Iterator[pulsemq.sync.Client]
         client = stack.enter_context(pulsemq.sync.connect(shared_broker.address))
         client.producer().send_batch(topic, ["0", "1", "2"])
         yield client
+
+
+def run(program: str) -> None:
+    subprocess.run([sys.executable, "-c", program], check=True, timeout=120)
 
 
 @pytest.mark.parametrize("moment", ["read", "work"])
@@ -93,6 +98,129 @@ for record in consumer:
         signal.raise_signal(signal.SIGTERM)
     consumer.ack(record)
 """
-    subprocess.run([sys.executable, "-c", program], check=True, timeout=120)
+    run(program)
     assert blocking.admin.group_offsets(topic)[topic, 0].committed == 2
+    assert not blocking.admin.describe_group(topic).members
+
+
+@pytest.mark.parametrize("acked", [2, 3], ids=["working", "idle"])
+def test_a_group_commits_its_acks_before_close_returns(
+    shared_broker: Broker, blocking: pulsemq.sync.Client, topic: str, acked: int
+) -> None:
+    run(f"""
+import os, signal, pulsemq.sync
+client = pulsemq.sync.connect({shared_broker.address!r})
+consumer = client.group_consumer({topic!r}, {topic!r}, commit_interval=3600)
+signal.signal(signal.SIGTERM, lambda *_: (consumer.close(3600), os._exit(0)))
+for record in consumer:
+    if record.offset < {acked}:
+        consumer.ack(record)
+    if record.offset == 2:
+        signal.raise_signal(signal.SIGTERM)
+""")
+    assert blocking.admin.group_offsets(topic)[topic, 0].committed == acked
+    if acked == 3:
+        assert not blocking.admin.describe_group(topic).members
+
+
+def test_close_does_not_wait_for_a_callback_that_needs_the_interrupted_thread(
+    blocking: pulsemq.sync.Client, topic: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    resumed, waits = threading.Event(), list[bool]()
+    consumer = blocking.group_consumer(
+        topic, topic, commit_interval=3600, on_revoked=lambda _: waits.append(resumed.wait(TIMEOUT))
+    )
+    signal.signal(signal.SIGUSR1, lambda *_: consumer.close(3600))
+    consumer.ack(consumer.poll(1))
+    signal.raise_signal(signal.SIGUSR1)
+    committed = blocking.admin.group_offsets(topic)[topic, 0].committed
+    resumed.set()
+    assert not consumer.poll()
+    assert (committed, waits) == (1, [True])
+    assert not caplog.messages
+
+
+@pytest.mark.parametrize("acked", [2, 3], ids=["working", "idle"])
+def test_a_worker_stores_its_acks_before_close_returns(
+    shared_broker: Broker, blocking: pulsemq.sync.Client, topic: str, acked: int
+) -> None:
+    run(f"""
+import os, signal, pulsemq.sync
+client = pulsemq.sync.connect({shared_broker.address!r})
+worker = client.queue_consumer({topic!r}, {topic!r}, prefetch=3)
+signal.signal(signal.SIGTERM, lambda *_: (worker.close(3600), os._exit(0)))
+jobs = [worker.poll() for _ in range(3)]
+worker.ack_batch(jobs[:{acked}], wait=False)
+signal.raise_signal(signal.SIGTERM)
+""")
+    assert blocking.admin.group_offsets(topic)[topic, 0].committed == acked
+    if acked == 3:
+        assert not blocking.admin.describe_group(topic).members
+
+
+def test_a_worker_loop_stores_its_last_ack_before_close_returns(
+    shared_broker: Broker, blocking: pulsemq.sync.Client, topic: str
+) -> None:
+    run(f"""
+import os, signal, pulsemq.sync
+worker = pulsemq.sync.connect({shared_broker.address!r}).queue_consumer({topic!r}, {topic!r})
+signal.signal(signal.SIGTERM, lambda *_: (worker.close(3600), os._exit(0)))
+for job in worker:
+    job.ack(wait=False)
+    signal.raise_signal(signal.SIGTERM)
+""")
+    assert not blocking.admin.describe_group(topic).members
+    following = blocking.queue_consumer(topic, topic).poll()
+    assert following
+    assert (following.value, following.attempt) == (b"1", 1)
+
+
+def test_a_worker_can_ack_the_jobs_that_it_has_collected(
+    blocking: pulsemq.sync.Client, topic: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    worker = blocking.queue_consumer(topic, topic, prefetch=3)
+    signal.signal(signal.SIGUSR1, lambda *_: worker.close(TIMEOUT))
+    jobs = []
+    while job := worker.poll():
+        jobs.append(job)
+        if len(jobs) == 2:
+            signal.raise_signal(signal.SIGUSR1)
+    assert blocking.admin.describe_group(topic).members, "expected the close to wait for the acks"
+    worker.ack_batch(jobs)
+    assert not worker.poll()
+    assert not blocking.admin.describe_group(topic).members
+    assert not caplog.messages
+    following = blocking.queue_consumer(topic, topic).poll()
+    assert following
+    assert (following.value, following.attempt) == (b"2", 1)
+
+
+def test_the_exit_does_not_wait_for_an_unsettled_job(
+    shared_broker: Broker, blocking: pulsemq.sync.Client, topic: str
+) -> None:
+    run(f"""
+import signal, sys, pulsemq.sync
+worker = pulsemq.sync.connect({shared_broker.address!r}).queue_consumer({topic!r}, {topic!r})
+signal.signal(signal.SIGTERM, lambda *_: (worker.close(3600), sys.exit()))
+worker.poll()
+signal.raise_signal(signal.SIGTERM)
+""")
+    assert not blocking.admin.describe_group(topic).members
+
+
+def test_a_multiprocessing_child_finishes_the_close_when_it_exits(
+    shared_broker: Broker, blocking: pulsemq.sync.Client, topic: str
+) -> None:
+    run(f"""
+import multiprocessing, signal, sys, pulsemq.sync
+def consume():
+    consumer = pulsemq.sync.connect({shared_broker.address!r}).group_consumer({topic!r}, {topic!r})
+    signal.signal(signal.SIGTERM, lambda *_: (consumer.close(3600), sys.exit()))
+    consumer.poll()
+    signal.raise_signal(signal.SIGTERM)
+child = multiprocessing.get_context("fork").Process(target=consume)
+child.start()
+child.join()
+sys.exit(child.exitcode)
+""")
     assert not blocking.admin.describe_group(topic).members

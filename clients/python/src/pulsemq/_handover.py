@@ -161,16 +161,17 @@ class HandingOver(Committing):
     async def _commit_revoked(self, gone: list[Partition], seconds: float) -> None:
         self._committing_revoked = True
         try:
-            commits = (retry(partial(self._commit, p), seconds) for p in gone)
-            for error in filter(None, await asyncio.gather(*commits, return_exceptions=True)):
-                log.warning(
-                    "group %r could not commit, so messages will be redelivered: %s",
-                    self._group,
-                    error,
-                )
+            await self._commit_or_warn(gone, seconds)
         finally:
             self._committing_revoked = False
             self._asked.notify()
+
+    async def _commit_or_warn(self, partitions: list[Partition], seconds: float) -> None:
+        commits = (retry(partial(self._commit, p), seconds) for p in partitions)
+        for error in filter(None, await asyncio.gather(*commits, return_exceptions=True)):
+            log.warning(
+                "group %r could not commit, so messages will be redelivered: %s", self._group, error
+            )
 
     def _warn_late_ack(self) -> None:
         log.warning(

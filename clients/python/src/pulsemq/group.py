@@ -329,6 +329,20 @@ class GroupConsumer(HandingOver):
             self._stop_waiting_for_calls()
         await asyncio.shield(ending)
 
+    async def _close_without_blocking_reader(self, timeout: float) -> None:
+        """Begin the close and commit the acks, for a caller that has interrupted the reader.
+
+        The rest of the close is awaited only if it can't depend on the reader. A callback or a
+        running rebalance could, for example through a lock or an open transaction.
+        """
+        deadline, ending = monotonic() + timeout, self._begin_closing(timeout)
+        self._apply_acks()
+        if not (self._in_use() or self._on_revoked or self._moving.locked()):
+            await asyncio.shield(ending)
+        elif self._group_commits:
+            await self._commit_or_warn(self._uncommitted(), time_to_close(deadline))
+            await self._asked.until(lambda: not self._committing_revoked)
+
     def _stop_waiting_for_calls(self) -> None:
         running = [c.partition for c in (*self._calls.values(), *self._sending) if not c.canceled]
         for p in running:

@@ -116,6 +116,7 @@ class QueueConsumer(Closing):
         self._turn_ends = 0.0
         self._ticker: asyncio.Task[None] | None = None
         self._ending: asyncio.Task[None] | None = None
+        self._exiting = False  # the interpreter is exiting, so no more jobs will be settled
         cluster.users.add(self)
 
     @property
@@ -644,6 +645,24 @@ class QueueConsumer(Closing):
         self._ending = self._ending or spawn(self._end(monotonic() + timeout, release))
         return self._ending
 
+    async def _close_without_waiting_for_jobs(self, timeout: float = 30.0) -> None:
+        """Close for a caller whose own thread may have to settle jobs.
+
+        If any job is running, this only begins the close, and waits for the outcomes so far.
+        """
+        ending = self._begin_closing(timeout)
+        self._apply_acks()
+        await self._apply({})
+        if any(job._begun is not None for p in self._partitions for job in p.held):
+            await self._idle.until(lambda: not any(p.settler.busy for p in self._partitions))
+        else:
+            await asyncio.shield(ending)
+
+    async def _close_at_exit(self) -> None:
+        self._exiting = True
+        self._idle.notify()
+        await self.close(0)
+
     def _release_running(self) -> None:
         running = [message for p in self._partitions for message in p.held]
         for message in running:
@@ -670,7 +689,9 @@ class QueueConsumer(Closing):
         # Leases that are still in transit have to arrive before they can be released.
         if removals := [p.settler.after for p in self._partitions if p.settler.after]:
             await asyncio.wait(removals, timeout=CLOSE_LEAST)
-        worked = self._idle.until(lambda: not any(p.held for p in self._partitions))
+        worked = self._idle.until(
+            lambda: self._exiting or not any(p.held for p in self._partitions)
+        )
         await within(deadline - monotonic(), worked)
         self._apply_acks()
         self._sending.release()
@@ -699,6 +720,7 @@ class QueueConsumer(Closing):
         self._active.clear()
         self._subscribed.clear()
         self._subscriptions.clear()
+        self._idle.notify()
         await within(CLOSE_LEAST, asyncio.gather(*closings, return_exceptions=True))
         await self._member.close(deadline)
         self._cluster.users.discard(self)

@@ -15,7 +15,7 @@ import threading
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
-from functools import partial, wraps
+from functools import cache, partial, wraps
 from itertools import repeat
 from typing import Any, Concatenate, Self, Unpack, overload
 
@@ -353,13 +353,16 @@ class GroupConsumer(Consumer):
         This first waits for the running handlers, and for the acks of another thread's last
         read. If a handler calls this, it only begins the close.
 
-        So does a signal handler that has interrupted the reading thread. That thread can still ack
-        its current messages, and its next read ends the loop once the consumer is closed.
+        In a signal handler that has interrupted the reading thread, this commits the acks so far.
+        If the last read is unacked or on_revoked is set, it returns before the consumer has left
+        its group. The thread can still ack its messages, and its next read finishes the close.
         """
         reader, caller = self._reader, threading.current_thread()
+        if self._loop.ended:
+            return
         if reader is caller and in_signal_handler():
             self._close_begun = True
-            self._loop.post(partial(self._member._begin_closing, timeout))
+            self._loop.wait(partial(self._member._close_without_blocking_reader, timeout))
             return
 
         async def close() -> None:
@@ -367,8 +370,7 @@ class GroupConsumer(Consumer):
                 self._member._abandon()
             await self._member._close(timeout)
 
-        if not self._loop.ended:
-            self._loop.wait(close)
+        self._loop.wait(close)
 
 
 class QueueMessage(_Blocking, LazyRecord):
@@ -462,8 +464,8 @@ class QueueConsumer(_Closing):
         if thread == threading.main_thread().ident:
             self._main_thread_polls = True
         taken = self._loop.wait(lambda: _or_none(take(), timeout))
-        if not taken and thread in self._closers:
-            super().close()
+        if not taken and thread in self._closers and not self._loop.ended:
+            self._loop.wait(self._consumer._close_without_waiting_for_jobs)
         return taken
 
     async def _next_batch(
@@ -542,15 +544,18 @@ class QueueConsumer(_Closing):
     def close(self, timeout: float = 30.0) -> None:
         """Release prefetched jobs, wait for the running ones to finish, and leave the group.
 
-        If this thread is in a loop over the consumer, as a signal handler may be, close returns
-        immediately. The loop then ends after its current job or batch, once the consumer is closed.
-        The same applies to a signal handler that has interrupted a thread that polls.
+        If this thread is in a loop over the consumer, as a signal handler may be, close waits only
+        until the acks so far are stored. The running jobs can still be settled, and the end of the
+        loop finishes the close. The same applies to a signal handler that has interrupted a thread
+        that polls. There, the first poll after the last job is settled finishes the close.
         """
+        if self._loop.ended:
+            return
         self._loop.post(partial(self._consumer._before_close, None, sys.exception()))
         interrupted = self._main_thread_polls and in_signal_handler()
         if interrupted or threading.get_ident() in self._looping:
             self._closers.add(threading.get_ident())
-            self._loop.post(partial(self._consumer._begin_closing, timeout))
+            self._loop.wait(partial(self._consumer._close_without_waiting_for_jobs, timeout))
         else:
             super().close(timeout)
 
@@ -649,12 +654,15 @@ class Client(_Closing):
         self._client = client
         self.admin = Admin(loop, client.admin)
         _open[self] = os.getpid()
+        _register_exit_flush(os.getpid())
 
     async def _drain(self) -> None:
         """Finish the closes that a signal handler has begun, and wait for the buffered messages."""
         for user in list(self._client._cluster.users):
-            if isinstance(user, pulsemq.GroupConsumer | pulsemq.QueueConsumer) and user._ending:
+            if isinstance(user, pulsemq.GroupConsumer) and user._ending:
                 await user.close(0)
+            elif isinstance(user, pulsemq.QueueConsumer) and user._ending:
+                await user._close_at_exit()
         await asyncio.gather(*(producer._drain() for producer in self._client._producers()))
 
     @overload
@@ -731,7 +739,6 @@ class Client(_Closing):
 _open: dict[Client, int] = {}  # the process that connected each open client
 
 
-@atexit.register
 def _flush_at_exit() -> None:
     """Wait for buffered messages. Clients stay open for exit handlers that run later."""
     failures = []
@@ -742,6 +749,15 @@ def _flush_at_exit() -> None:
             if failed := client._loop.call(client._client._cluster.unreported.peek):
                 failures.append(failed)
     raise_together(failures)
+
+
+@cache
+def _register_exit_flush(_process: int) -> None:
+    """Register once in each process, because a multiprocessing child drops its parent's hooks."""
+    atexit.register(_flush_at_exit)
+
+
+_register_exit_flush(os.getpid())  # exit handlers that are registered later run before the flush
 
 
 def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
