@@ -88,11 +88,14 @@ impl Dialer {
         self.connect_for(Purpose::Request, role, address).await
     }
 
-    /// Connects for a leader watch, unless a broker has rejected the password.
+    /// Connects for a leader watch, unless a rejected login has paused the watches.
     pub async fn connect_for_watch(self: Arc<Self>, address: Address) -> Option<Arc<Connection>> {
         #[cfg(feature = "security")]
-        if self.state.lock().rejections.any() {
-            return None;
+        {
+            let is_connected = !self.connections(None).is_empty();
+            if !self.state.lock().rejections.allow_watch(is_connected) {
+                return None;
+            }
         }
         self.connect_for(Purpose::Watch, Role::Produce, address).await.ok()
     }

@@ -191,7 +191,7 @@ async fn a_watch_does_not_repeat_a_rejected_password_or_use_up_its_grace_period(
         fake.next::<AuthRequest>().await.fail(&wrong);
     };
     reject().await;
-    sleep(60 * SECOND).await;
+    sleep(59 * SECOND).await;
     assert!(fake.0.lock().calls.is_empty(), "the watch must not authenticate again");
     let e = tokio::join!(cluster.node(Role::Consume, 1), reject()).0.err().unwrap();
     assert!(e.temporary(), "{e}");
@@ -199,7 +199,7 @@ async fn a_watch_does_not_repeat_a_rejected_password_or_use_up_its_grace_period(
 
 #[cfg(feature = "security")]
 #[tokio::test(start_paused = true)]
-async fn a_watch_does_not_repeat_a_rejected_token() {
+async fn a_watch_retries_a_rejected_token_after_a_minute() {
     let login = Some(crate::Login::token(|| async { Ok::<_, String>("expired".into()) }));
     let options =
         crate::ConnectOptions { login, allow_plaintext_token: true, ..Default::default() };
@@ -207,6 +207,25 @@ async fn a_watch_does_not_repeat_a_rejected_token() {
     fake.0.lock().mechanisms.push("BEARER".into());
     let rejection = Failure { code: Code::UNAUTHENTICATED, ..Default::default() };
     fake.next::<AuthRequest>().await.fail(&rejection);
-    sleep(60 * SECOND).await;
+    sleep(59 * SECOND).await;
+    assert!(fake.0.lock().calls.is_empty(), "the watch must not authenticate again yet");
+    let retry = timeout(2 * SECOND, fake.next::<AuthRequest>()).await;
+    assert!(retry.is_ok(), "the watch must authenticate again after a minute");
+}
+
+#[cfg(feature = "security")]
+#[tokio::test(start_paused = true)]
+async fn a_client_without_connections_does_not_repeat_a_rejected_token() {
+    let login = Some(crate::Login::token(|| async { Ok::<_, String>("expired".into()) }));
+    let options =
+        crate::ConnectOptions { login, allow_plaintext_token: true, ..Default::default() };
+    let (fake, cluster) = Fake::start_with(1, options).await;
+    fake.0.lock().mechanisms.push("BEARER".into());
+    let rejection = Failure { code: Code::UNAUTHENTICATED, ..Default::default() };
+    fake.next::<AuthRequest>().await.fail(&rejection);
+    for live in cluster.dialer.connections(None) {
+        live.give_up();
+    }
+    sleep(180 * SECOND).await;
     assert!(fake.0.lock().calls.is_empty(), "the watch must not authenticate again");
 }

@@ -22,6 +22,9 @@ const RENEWAL_DELAY_MIN: Duration = Duration::from_secs(1);
 /// An operator has this long to undo a password change before consumers give up.
 const WRONG_PASSWORD_GRACE: Duration = Duration::from_secs(30);
 
+/// The least time from a rejected login to a watch's next attempt to connect.
+const WATCH_PAUSE: Duration = Duration::from_secs(60);
+
 type Provider = dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>> + Send>> + Send + Sync;
 
 /// The credentials that a client authenticates with.
@@ -137,23 +140,31 @@ pub fn protect_token(options: &ConnectOptions, host: &str) -> Result<()> {
 #[derive(Default)]
 pub struct Rejections {
     since: Option<Instant>,
-    of_watch: bool,
+    /// The time of any rejection, unless a login has succeeded since.
+    latest: Option<Instant>,
 }
 
 impl Rejections {
-    pub fn any(&self) -> bool {
-        self.since.is_some() || self.of_watch
+    /// Returns whether a watch may log in. Brokers audit every rejected login, so only a client that
+    /// is still connected elsewhere, and therefore needs its watches, tries again after a pause.
+    pub fn allow_watch(&self, is_connected: bool) -> bool {
+        self.latest.is_none_or(|at| is_connected && at.elapsed() >= WATCH_PAUSE)
     }
 
     /// Notes the outcome of a watch's login. It doesn't start the grace period, because the
     /// application doesn't see its error.
     pub fn note_watch(&mut self, outcome: Result<()>) -> Result<()> {
-        outcome.inspect_err(|e| self.of_watch |= e.code() == Code::UNAUTHENTICATED)
+        match &outcome {
+            Ok(()) => *self = Self::default(),
+            Err(e) if e.code() == Code::UNAUTHENTICATED => self.latest = Some(Instant::now()),
+            Err(_) => {}
+        }
+        outcome
     }
 
     /// Notes the outcome of a login, and makes a lasting rejection permanent.
     pub fn note(&mut self, login: &Login, outcome: Result<()>) -> Result<()> {
-        match outcome {
+        match self.note_watch(outcome) {
             Err(e) if e.code() != Code::UNAUTHENTICATED => Err(e),
             Err(mut e) if login.is_wrong_password(&e) => {
                 if self.since.get_or_insert_with(Instant::now).elapsed() >= WRONG_PASSWORD_GRACE {
@@ -165,7 +176,7 @@ impl Rejections {
                 Err(e)
             }
             outcome => {
-                *self = Self::default();
+                self.since = None;
                 outcome
             }
         }
