@@ -31,6 +31,7 @@ final class ConnectionPool {
 
   private static final Duration KEEPALIVE_DEFAULT = Duration.ofSeconds(3);
   private static final Duration KEEPALIVE_MIN = Duration.ofSeconds(1);
+  private static final Duration WATCH_PAUSE = Duration.ofMinutes(1);
 
   private final ClientSettings settings;
   private final Loop supervisor = new Loop("keepalive", new Object());
@@ -44,6 +45,9 @@ final class ConnectionPool {
 
   /** The error of the last sign-in, if the broker rejected the credentials. */
   private volatile @Nullable MqException rejection;
+
+  /** Until then, no watch repeats a rejected sign-in. */
+  volatile Deadline watchPause = Deadline.after(Duration.ZERO);
 
   private record Key(long node, Lane lane) {}
 
@@ -129,12 +133,12 @@ final class ConnectionPool {
   }
 
   /**
-   * Connects a watch. Only the application's own calls retry credentials that were rejected, and
-   * only they count toward a {@link RejectedPassword}.
+   * Connects a watch. A watch retries rejected credentials only after a pause, and only if the
+   * client is still connected elsewhere. It doesn't count toward a {@link RejectedPassword}.
    */
   synchronized CompletableFuture<Connection> forWatch(long node) {
     MqException failure = rejection;
-    return failure == null || isConnected(node)
+    return failure == null || isConnected(node) || (watchPause.passed() && !open.isEmpty())
         ? to(node, Lane.PRODUCE, true)
         : failedFuture(failure);
   }
@@ -207,6 +211,7 @@ final class ConnectionPool {
       return connection;
     } catch (MqException e) {
       if (e.code() == Code.UNAUTHENTICATED) {
+        watchPause = Deadline.after(WATCH_PAUSE);
         rejection = e;
       }
       // Tokens and certificates are loaded again for each attempt, so only a password is fixed.

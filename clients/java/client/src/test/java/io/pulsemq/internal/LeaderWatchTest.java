@@ -142,7 +142,43 @@ class LeaderWatchTest {
   }
 
   @Test
-  void onlyTheApplicationRetriesRejectedCredentials() {
+  void withoutConnectionsOnlyTheApplicationRetriesRejectedCredentials() {
+    AtomicInteger attempts = rejectSignIns();
+    var pool = new ConnectionPool(settings(Credentials.user("u", "p")));
+    try {
+      pool.advertise(1, Address.parse(fake.address(1)));
+      assertThatThrownBy(pool.forWatch(1)::get).hasMessageContaining("UNAUTHENTICATED");
+      pool.watchPause = Deadline.after(Duration.ZERO);
+      assertThatThrownBy(pool.forWatch(1)::get).hasMessageContaining("UNAUTHENTICATED");
+      assertThat(attempts).hasValue(1);
+      assertThatThrownBy(pool.to(1, Lane.PRODUCE)::get).hasMessageContaining("UNAUTHENTICATED");
+      assertThat(attempts).hasValue(2);
+    } finally {
+      pool.close();
+    }
+  }
+
+  @Test
+  void aConnectedClientsWatchRetriesRejectedCredentialsAfterAPause() throws Exception {
+    var pool = new ConnectionPool(settings(Credentials.user("u", "p")));
+    try {
+      pool.advertise(1, Address.parse(fake.address(1)));
+      pool.advertise(2, Address.parse(fake.address(2)));
+      pool.to(2, Lane.PRODUCE).get();
+      AtomicInteger attempts = rejectSignIns();
+      for (int expected = 1; expected <= 2; expected++) {
+        assertThatThrownBy(pool.forWatch(1)::get).hasMessageContaining("UNAUTHENTICATED");
+        assertThatThrownBy(pool.forWatch(1)::get).hasMessageContaining("UNAUTHENTICATED");
+        assertThat(attempts).hasValue(expected);
+        pool.watchPause = Deadline.after(Duration.ZERO);
+      }
+    } finally {
+      pool.close();
+    }
+  }
+
+  /** Makes the brokers reject every sign-in, and returns the count of attempts. */
+  private AtomicInteger rejectSignIns() {
     var attempts = new AtomicInteger();
     fake.on(
         Command.HELLO,
@@ -153,17 +189,7 @@ class LeaderWatchTest {
           attempts.incrementAndGet();
           request.fail(Login.rejection("").withCredentialsInvalid(true));
         });
-    var pool = new ConnectionPool(settings(Credentials.user("u", "p")));
-    try {
-      pool.advertise(1, Address.parse(fake.address(1)));
-      assertThatThrownBy(pool.forWatch(1)::get).hasMessageContaining("UNAUTHENTICATED");
-      assertThatThrownBy(pool.forWatch(1)::get).hasMessageContaining("UNAUTHENTICATED");
-      assertThat(attempts).hasValue(1);
-      assertThatThrownBy(pool.to(1, Lane.PRODUCE)::get).hasMessageContaining("UNAUTHENTICATED");
-      assertThat(attempts).hasValue(2);
-    } finally {
-      pool.close();
-    }
+    return attempts;
   }
 
   private void electNode2() {
