@@ -23,7 +23,7 @@ var unscheduled = map[string]string{
 		Store.DiskSpace Store.Exists`,
 	"they write one small file, rarely": `clockMonitor.save scrubber.saveCorruption scrubber.save`,
 	"they open the store": `OpenStore clockMonitor.start scrubber.resume
-		scrubber.loadCorruption journal.dropSurplus journal.startFile journal.syncLive journal.writeGroupNow
+		scrubber.loadCorruption journal.dropSurplus journal.ensureFreeFile journal.startFile journal.syncLive journal.writeGroupNow
 		Store.listDiscards Store.listQuarantined Store.listSuspectMarkers Store.removeCopies`,
 	"they recover a log": `recovery.checkLostState recovery.checkWritable recovery.copiedHeader recovery.listFiles
 		recovery.discardIfRequested recovery.loadState recovery.finishDirChange recovery.hasTrailingGarbage
