@@ -27,6 +27,7 @@ type Reactor struct {
 
 	lastSuspend, resumedAt int64 // the length and the end of the last suspension
 	ticks                  int64 // calls of Tick so far
+	tickedAt               int64 // now, at the last of them
 
 	unticked   int // slots whose deadlines are still to be checked
 	nextTicked int // the first of them

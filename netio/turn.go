@@ -114,6 +114,7 @@ func (r *Reactor) Turn() (wait int64) {
 // Tick checks deadlines and then runs a Turn. It is called about ten times a second.
 func (r *Reactor) Tick() (wait int64) {
 	r.beginEvent()
+	r.tickedAt = r.now
 	if r.ticks++; r.ticks == 1 {
 		r.views.Shards.AddReactor()
 	}
@@ -154,6 +155,9 @@ func (r *Reactor) RecordSuspend(time int64) {
 // EarliestArrival returns when a request may have reached its socket, given the Now at which it was read. One
 // that was read around the end of a suspension may have waited for all of it.
 func (r *Reactor) EarliestArrival(readAt int64) int64 {
+	if r.ticks > 0 && readAt-r.tickedAt >= suspendMin { // the next tick has yet to notice this suspension
+		return r.tickedAt
+	}
 	if time.Duration(readAt-r.resumedAt).Abs() < time.Second {
 		return readAt - r.lastSuspend
 	}

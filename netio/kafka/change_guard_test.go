@@ -21,16 +21,27 @@ func setRetention(topics ...string) *kmsg.IncrementalAlterConfigsRequest {
 	return m
 }
 
+// pause is a suspension of the node. The tick that notices it may come only after the request has been handled.
+type pause struct {
+	length  time.Duration
+	noticed bool
+}
+
 // overtake sends a request at metadata epoch 7 to a node that has just been paused, and lets each of its changes wait at the
 // metadata shard. Another command changes the same subjects at epoch 9. It returns the response's error codes, and how many
 // changes took effect.
-func overtake(t *testing.T, paused, wait time.Duration, topics ...string) (codes []code, applied int) {
+func overtake(t *testing.T, paused pause, wait time.Duration, topics ...string) (codes []code, applied int) {
 	b := newBench(t)
 	b.view.topics = append(b.view.topics, testTopic(2, "refunds", 32, 1), testTopic(3, "returns", 48, 1))
 	b.view.epoch = 7
-	b.clock.now += int64(paused)
+	b.open() // a session starts with the current epoch
+	b.reactor.Tick()
+	b.clock.now += int64(paused.length)
 	b.receive(request(9, setRetention(topics...)))
-	b.reactor.RecordSuspend(int64(paused))
+	if paused.noticed {
+		b.reactor.RecordSuspend(int64(paused.length))
+		b.reactor.Tick()
+	}
 	b.view.epoch = 9
 	for q, ok := b.link.Requests.Pop(); ok; q, ok = b.link.Requests.Pop() {
 		b.clock.now += int64(wait)
@@ -50,20 +61,22 @@ func overtake(t *testing.T, paused, wait time.Duration, topics ...string) (codes
 }
 
 func TestALateChangeDoesNotOverrideANewerOne(t *testing.T) {
-	codes, applied := overtake(t, 0, 20*time.Second, "orders", "refunds", "returns") // the third is sent after the wait
+	codes, applied := overtake(t, pause{}, 20*time.Second, "orders", "refunds", "returns") // the third is sent after the wait
 	if want := slices.Repeat([]code{codeRequestTimedOut}, 3); applied != 0 || !slices.Equal(codes, want) {
 		t.Errorf("%d changes took effect with the errors %v, want none and %v", applied, codes, want)
 	}
 }
 
 func TestAChangeThatWaitedInAPausedNodeIsLate(t *testing.T) {
-	if codes, applied := overtake(t, 8*time.Second, 0, "orders"); applied != 0 || codes[0] != codeRequestTimedOut {
-		t.Errorf("%d changes took effect with the errors %v, want none and a timeout", applied, codes)
+	for _, noticed := range []bool{true, false} {
+		if codes, applied := overtake(t, pause{8 * time.Second, noticed}, 0, "orders"); applied != 0 || codes[0] != codeRequestTimedOut {
+			t.Errorf("noticed=%v: %d changes took effect with the errors %v, want none and a timeout", noticed, applied, codes)
+		}
 	}
 }
 
 func TestConcurrentChangesAllTakeEffect(t *testing.T) {
-	codes, applied := overtake(t, 0, 1500*time.Millisecond, "orders", "refunds", "returns")
+	codes, applied := overtake(t, pause{}, 1500*time.Millisecond, "orders", "refunds", "returns")
 	if applied != 3 || !slices.Equal(codes, make([]code, 3)) {
 		t.Errorf("%d changes took effect with the errors %v, want 3 and no errors", applied, codes)
 	}
