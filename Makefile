@@ -8,18 +8,18 @@ LDFLAGS := -X github.com/pulsemq/pulsemq/core.Version=$(VERSION)
 
 # Every Go module in the repository, except the one that only pins the linters.
 export MODULES := $(shell cd "$(ROOT)" && find . -name go.mod -not -path '*/testdata/*' -not -path '*/node_modules/*' \
-	-not -path './bin/*' -not -path './tools/lint/*' -exec dirname {} \; | sort)
+	-not -path './bin/*' -not -path './tools/repo/lint/*' -exec dirname {} \; | sort)
 
 # How long `make fuzz` gives each target.
 FOR ?= 30s
 
-STATICCHECK := go tool -modfile="$(ROOT)/tools/lint/go.mod" staticcheck
+STATICCHECK := go tool -modfile="$(ROOT)/tools/repo/lint/go.mod" staticcheck
 
 # Checks use the flags of the build, so that they share its compiled packages.
 AS_BUILT := CGO_ENABLED=0 GOFLAGS="$$GOFLAGS -trimpath"
 
 # go test, with an audit of the tests that the target skips.
-GO_TEST = "$(ROOT)/tools/test/go-test" $@
+GO_TEST = "$(ROOT)/tools/repo/test/go-test" $@
 
 # $(call each,COMMAND) runs COMMAND in every module and fails at the end if it failed in one.
 each = @failed=; for module in $(MODULES); do echo "== $@ $$module"; \
@@ -55,16 +55,16 @@ run: ## Build and start a broker on 127.0.0.1:9090, with its data in ./data
 
 .PHONY: cluster
 cluster: build ## Start three brokers on 127.0.0.1:9090, 9190 and 9290, with their data in ./data-cluster
-	@cd "$(ROOT)" && go build -o bin/demo ./tools/demo && exec bin/demo -cluster data-cluster
+	@cd "$(ROOT)" && go build -o bin/demo ./tools/system/demo && exec bin/demo -cluster data-cluster
 
 .PHONY: test
 test: ## Run the quick tests of the broker and the Go SDK, and two end-to-end checks; needs only Go
-	@MODULES=. "$(ROOT)/tools/test/run" short
+	@MODULES=. "$(ROOT)/tools/repo/test/run" short
 
 .PHONY: check
 check: vet ## Run gofmt, go vet and staticcheck
 	$(call each,env $(AS_BUILT) $(STATICCHECK) -tags smoke ./...)
-	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) go vet -tags smoke ./smoke/go
+	@cd "$(ROOT)/tools/system/kafka" && $(AS_BUILT) go vet -tags smoke ./smoke/go
 
 .PHONY: generate
 generate: ## Regenerate all generated files: codecs, protocol docs, docs/CONFIG.md
@@ -78,11 +78,11 @@ clean: ## Remove build output, but not data directories
 
 .PHONY: demo
 demo: build ## Send a million messages through a temporary broker, verify them and print the rate
-	@cd "$(ROOT)" && go run ./tools/demo
+	@cd "$(ROOT)" && go run ./tools/system/demo
 
 .PHONY: demo-cluster
 demo-cluster: build ## Kill a leader in a temporary cluster, verify the messages and print the failover time
-	@cd "$(ROOT)" && go run ./tools/demo -failover
+	@cd "$(ROOT)" && go run ./tools/system/demo -failover
 
 # Benchmarks keep their data in DIR while they run, and write their reports to OUT.
 DIR  ?= .
@@ -109,24 +109,24 @@ endif
 
 .PHONY: test-rest
 test-rest: vet ## Run gofmt, go vet, and the quick tests of the packages that make test leaves out
-	@"$(ROOT)/tools/test/run" rest
+	@"$(ROOT)/tools/repo/test/run" rest
 
 .PHONY: test-long
 test-long: ## Run the unit, property and simulator tests at full length
-	@"$(ROOT)/tools/test/run" long
+	@"$(ROOT)/tools/repo/test/run" long
 
 .PHONY: test-race
 test-race: ## Run the quick tests, and the Go client and HTTP API against real brokers, with the race detector; needs a C compiler
-	@"$(ROOT)/tools/test/run" race
+	@"$(ROOT)/tools/repo/test/run" race
 
 .PHONY: test-process
 test-process: ## Run the tests that start real brokers
-	@"$(ROOT)/tools/test/run" process
+	@"$(ROOT)/tools/repo/test/run" process
 
 .PHONY: test-system
 test-system: ## Run the chaos and abuse tests, and those with time or memory bounds; needs root
-	@status=0; "$(ROOT)/tools/test/run" system || status=1; \
-		"$(ROOT)/tools/chaos/forgetful/test.sh" || status=1; exit $$status
+	@status=0; "$(ROOT)/tools/repo/test/run" system || status=1; \
+		"$(ROOT)/tools/system/chaos/forgetful/test.sh" || status=1; exit $$status
 
 .PHONY: sim
 sim: ## Run the deterministic simulator: make sim NODES=3 WORKLOADS=any FAULTS=power,move SEED=7 RUNS=1
@@ -139,11 +139,11 @@ sdks: ## Lint and test the SDKs other than Go: make sdks ONLY=python
 
 .PHONY: lint
 lint: check ## Run make check, and lint the shell scripts, workflows, and benchmark and smoke programs in other languages
-	@$(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" "$(ROOT)/tools/lint/run" $(ONLY)
+	@$(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" "$(ROOT)/tools/repo/lint/run" $(ONLY)
 
 .PHONY: suites
 suites: ## List the other test suites, which run in CI or nightly
-	$(call list,tools/suites.mk)
+	$(call list,tools/repo/suites.mk)
 
 ##@ Console, manual and releases
 
@@ -153,7 +153,7 @@ console: ## Rebuild the web console; needs Node
 
 .PHONY: site
 site: ## Build the documentation site into bin/site and check its links; needs micromamba and npm
-	@"$(ROOT)/tools/site/build"
+	@"$(ROOT)/tools/release/site/build"
 
 ENGINE ?= docker
 
@@ -166,4 +166,4 @@ image: ## Build the container image pulsemq: make image ENGINE=podman
 release: ## Build the binaries, packages, image, chart and SDKs into bin/release: make release ONLY=binaries
 	@"$(ROOT)/deploy/release" $(ONLY)
 
-include $(ROOT)/tools/suites.mk
+include $(ROOT)/tools/repo/suites.mk

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // programs are the Go programs in the guides. Each setup prepares the topics as its page does.

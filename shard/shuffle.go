@@ -8,7 +8,7 @@ import (
 )
 
 // A broker that is built with the tag pulsemq_shuffle keeps moving its partitions between shards, whatever their
-// load. Tests with real brokers use it, such as tools/recovery. Releases don't have it.
+// load. Tests with real brokers use it, such as tools/system/recovery. Releases don't have it.
 
 const (
 	// shuffleInterval is how often each shard asks for a move.

@@ -71,4 +71,4 @@ jobs:
       - uses: actions/setup-go@v7
         with: {go-version: 1.27.x, check-latest: true}
       - run: make demo demo-cluster
-      - run: go test -run 'PauseStopsReading|SocketInADeepDirectory|GoClientConforms' ./netio ./tools/security ./clients/conformance
+      - run: go test -run 'PauseStopsReading|SocketInADeepDirectory|GoClientConforms' ./netio ./tools/system/security ./clients/conformance

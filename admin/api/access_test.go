@@ -15,8 +15,8 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/netio/secure/certgen"
-	"github.com/pulsemq/pulsemq/tools/process"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // everyRequest is a valid one for each route that acts at the broker, by the operation's id.

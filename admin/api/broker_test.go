@@ -20,8 +20,8 @@ import (
 	"github.com/pulsemq/pulsemq/admin/report"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/tools/process"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // The tests speak HTTP to an API in this process, which is a client of a real broker.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // failedJobs reads all pages, and returns each job's store by its value.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 const frequentRetention = "storage.retention-interval=1s"

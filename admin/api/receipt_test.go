@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // Two APIs share nothing but their broker, like those of two nodes.

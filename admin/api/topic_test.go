@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func TestTopicLifecycle(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func TestListingAnArchiveReadsOnlyWhatHasChanged(t *testing.T) {

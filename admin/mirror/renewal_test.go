@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func TestAnIdleGroupExpiresAtTheDestinationOnlyIfTheSourceHasDeletedIt(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func TestAStandbyRaisesAnAlertWhileItsMirrorIsNotRunning(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/backup"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // These tests use the topic "jobs", which has one partition, and its queue group "workers".

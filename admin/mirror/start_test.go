@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // The groups have an offset only in partition 0. Partition 1 is empty.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func TestAConsumerGroupsDeadLettersAreReplayedWithoutRerunningQueueGroups(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // guardedQueue is the queue "jobs" on a real broker. It has one partition and the dead-letter topic "jobs.dead".

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // failJobs creates the queue "jobs" and dead-letters count jobs, whose keys alternate between 0 and 1.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/sdk"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 const (
@@ -97,7 +97,7 @@ func startKafkaCluster(ctx context.Context, f *fixture) (*cluster, error) {
 	var nodes [clusterNodes]*process.Process
 	launch := func(node int) error {
 		data := filepath.Join(f.dir, fmt.Sprint("kafka-", node))
-		p, err := process.Launch("tools/kafka/run-kafka", data+".log", append([]string{f.clients, data,
+		p, err := process.Launch("tools/system/kafka/run-kafka", data+".log", append([]string{f.clients, data,
 			portOf(c.kafka[node]), portOf(controllers[node]),
 			"log.segment.delete.delay.ms=200", "log.initial.task.delay.ms=0", // so that deletions end between runs
 		}, kafkaNodeSettings(node, controllers)...)...)

@@ -17,7 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 	"github.com/pulsemq/pulsemq/bench/sdk"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // Every host uses the same ports.
@@ -162,7 +162,7 @@ func startHostedKafka(ctx context.Context, f *fixture, n *network) (c *hostedClu
 	c.launch = func(node int) (*process.Process, error) {
 		data := filepath.Join(f.dir, fmt.Sprint("kafka-", node))
 		return c.launchOn(node, data+".log", slices.Concat(
-			[]string{"tools/kafka/run-kafka", f.clients, data, fmt.Sprint(kafkaPort), fmt.Sprint(peerPort),
+			[]string{"tools/system/kafka/run-kafka", f.clients, data, fmt.Sprint(kafkaPort), fmt.Sprint(peerPort),
 				fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", c.kafka[node], controllers[node])},
 			kafkaNodeSettings(node, controllers))...)
 	}

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/host"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // readyWait limits a broker's startup.
@@ -141,7 +141,7 @@ func (f *fixture) startKafka(ctx context.Context, dir string, settings ...string
 	if err != nil {
 		return nil, err
 	}
-	p, err := f.launch("tools/kafka/run-kafka",
+	p, err := f.launch("tools/system/kafka/run-kafka",
 		append([]string{f.clients, dir, portOf(addresses[0]), portOf(addresses[1])}, settings...)...)
 	if err != nil {
 		return nil, err
@@ -167,9 +167,9 @@ func awaitLogWithin(ctx context.Context, p *process.Process, text string, limit 
 // needKafka fails unless Kafka is installed and the repository's programs can be found.
 func (d *driver) needKafka() error {
 	if _, err := os.Stat(filepath.Join(d.clients, "kafka")); err != nil || d.clients == "" {
-		return fmt.Errorf("-clients %q: must be a directory created by `tools/kafka/install DIR java`", d.clients)
+		return fmt.Errorf("-clients %q: must be a directory created by `tools/system/kafka/install DIR java`", d.clients)
 	}
-	if _, err := os.Stat("tools/kafka/run-kafka"); err != nil {
+	if _, err := os.Stat("tools/system/kafka/run-kafka"); err != nil {
 		return fmt.Errorf("run this from the root of the repository: %w", err)
 	}
 	return nil

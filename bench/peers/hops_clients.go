@@ -12,7 +12,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/report"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func TestEveryHopPathDelivers(t *testing.T) {

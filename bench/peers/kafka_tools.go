@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/report"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // Patterns for the programs' summaries. %d is the record count, and the groups are records per

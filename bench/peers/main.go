@@ -37,7 +37,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // A suite is a command that measures something and records it in the driver's report.
@@ -104,7 +104,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 	flags := flag.NewFlagSet("peers "+s.name, flag.ContinueOnError)
 	flags.SetOutput(log)
 	flags.StringVar(&d.programs, "programs", "bin", "`directory` with pulsemq and pulsebench")
-	flags.StringVar(&d.clients, "clients", "", "`directory` created by tools/kafka/install")
+	flags.StringVar(&d.clients, "clients", "", "`directory` created by tools/system/kafka/install")
 	flags.StringVar(&d.out, "out", "", "`directory` for "+s.name+".md and "+s.name+".json")
 	flags.IntVar(&d.runs, "runs", 5, "runs per contender; the median is reported")
 	dir := flags.String("dir", ".", "`directory` on the disk to measure; test data is removed afterward")

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // jetStream is NATS JetStream with file storage. With fast, it uses fast batch publish instead of

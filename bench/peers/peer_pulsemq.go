@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/workload"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // pulseMQ is PulseMQ at a durability level, under the load of pulsebench produce.

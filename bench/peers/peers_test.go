@@ -18,8 +18,8 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 	"github.com/pulsemq/pulsemq/bench/report"
-	"github.com/pulsemq/pulsemq/tools/process"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // A peer starts this program again as its server. In tests, this program is the test binary.
@@ -266,7 +266,7 @@ func TestInvalidFlagsAreReported(t *testing.T) {
 		"-programs nowhere":             {"make build"},
 		"flood":                         {`"flood"`, "kafka-rate"},
 		"-streams x -burst 1 -contests none,burst:nats,clients -peers kafka,other": {"-streams", "-burst",
-			"-contests none", "[nats]", "tools/kafka/install", "peer other"},
+			"-contests none", "[nats]", "tools/system/kafka/install", "peer other"},
 	} {
 		err := run(t.Context(), append([]string{"-programs", programs, "-dir", programs}, strings.Fields(args)...),
 			io.Discard, io.Discard)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/peers/minimal"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/peers/minimal"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func TestServicesAreMeasuredAndPublished(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/report"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 const plainSend = "plain send"
@@ -74,7 +74,7 @@ func (t *transactions) start(ctx context.Context) (err error) {
 		jars := filepath.Join(t.clients, dir)
 		version := kafkaVersion(jars)
 		if version == "" {
-			return fmt.Errorf("%s has no Kafka client; run tools/kafka/install DIR java", jars)
+			return fmt.Errorf("%s has no Kafka client; run tools/system/kafka/install DIR java", jars)
 		}
 		// The optimizing compiler would need minutes to finish, and take CPU time from the brokers.
 		java, err := t.startJava("-XX:TieredStopAtLevel=1", "-Xms256M", "-Xmx256M", "-cp", jars+"/*",

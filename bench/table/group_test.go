@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/report"
-	"github.com/pulsemq/pulsemq/tools/process"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // smallTable returns a table for one short run on a small broker, and its log.

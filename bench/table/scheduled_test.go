@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/tools/process"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func check(t *testing.T, err error) {

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // kit is what scenarios share.

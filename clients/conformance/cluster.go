@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // startCluster gives the run three brokers of its own, which clients reach without a proxy.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/clients/conformance/goadapter"
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func TestGoClientConforms(t *testing.T) {

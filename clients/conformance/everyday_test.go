@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/clients/conformance/everyday"
 	"github.com/pulsemq/pulsemq/clients/conformance/goadapter"
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func TestEverydayApplications(t *testing.T) {

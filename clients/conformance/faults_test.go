@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 func TestGoClientResumesAfterFaults(t *testing.T) {

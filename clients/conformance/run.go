@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/clients/conformance/goadapter"
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
 	"github.com/pulsemq/pulsemq/clients/conformance/proxy"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // stepTimeout only ends what hangs: no step is meant to come near it.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // brokers is where the examples connect to.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // BenchmarkQueueHandle is jobs that do nothing, handled one at a time by a consumer with every

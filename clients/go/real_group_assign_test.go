@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // TestRealBrokerGroupSeeksAndPausesInTheAssignCallback seeks and pauses partitions in the callback that tells of

@@ -13,8 +13,8 @@ import (
 
 	"github.com/pulsemq/pulsemq/clients/conformance/proxy"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // networkRounds is one of each fault; PULSEMQ_NETWORK_ROUNDS is for longer runs, and

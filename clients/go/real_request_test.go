@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // The leader of the requests is killed, and then that of the replies, each while requests are being

@@ -56,7 +56,7 @@
 //
 // State implements these rules and nothing else: leader_assignment.go, promise.go, open.go, follow.go,
 // commit.go, confirm.go, suspect.go, install.go, discard.go. explorer_test.go visits every state
-// that small clusters can reach, and tools/mutants removes the rules one by one.
+// that small clusters can reach, and tools/repo/mutants removes the rules one by one.
 //
 // A shard is a broker thread that owns some of the partitions. Its Replicator drives their States
 // and does all I/O through Ports, once per turn (one iteration of the shard's event loop). About

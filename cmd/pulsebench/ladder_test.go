@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/bench/report"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // runLadder runs ladder or soak against a real broker. Flags in args override the usual ones.

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // A broker with little memory delays clients that respect their windows, but never rejects them.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 const standbyFile = `topics:

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pulsemq/pulsemq/tools/process"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // wantLag waits until the metrics page agrees with `pulsectl group lag`. Both must show a number of

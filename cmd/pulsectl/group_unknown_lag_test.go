@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // failPartition1 forwards a broker's responses, but adds an error to each committed offset of partition 1.

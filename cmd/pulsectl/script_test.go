@@ -21,8 +21,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/pulsemq/pulsemq/tools/process"
-	"github.com/pulsemq/pulsemq/tools/process/processtest"
+	"github.com/pulsemq/pulsemq/tools/system/process"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // The scripts in testdata run pulsectl against a real broker: a process of its

@@ -73,7 +73,7 @@ version_of() { sed -n 's/^const Release = "\(.*\)"/\1/p' "$1/core/version.go"; }
 # previous_release prints the directory of a checkout of the latest release.
 previous_release() {
 	local commit
-	commit=$(awk 'END { print $1 }' tools/upgrade/releases.txt)
+	commit=$(awk 'END { print $1 }' tools/release/upgrade/releases.txt)
 	if [[ ! -d $work/previous ]]; then
 		git clone --quiet --shared --no-tags --no-checkout . "$work/previous"
 		git -C "$work/previous" checkout --quiet "$commit"

@@ -48,7 +48,7 @@ create_machine() {
 		| .linux.namespaces = (["pid", "network", "ipc", "uts", "mount", "cgroup"] | map({type: .}))
 		| .linux.rootfsPropagation = "private"
 		| .linux.cgroupsPath = $name' "$work/config.json" >"$work/machine/config.json"
-	go build -o "$shared/" ./tools/chaos
+	go build -o "$shared/" ./tools/system/chaos
 }
 
 # add_disk N gives the machine a disk of 1 GiB before it boots, and stores the device's path in disks[N].

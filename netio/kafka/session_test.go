@@ -100,7 +100,7 @@ func TestAdvertisedVersions(t *testing.T) {
 					t.Errorf("InitProducerID %d with an empty transactional ID: %+v", version, got)
 				}
 			default:
-				// tools/kafka compares these responses with Kafka's.
+				// tools/system/kafka compares these responses with Kafka's.
 				m := kmsg.RequestForKey(int16(a.api))
 				m.SetVersion(version)
 				if version > m.MaxVersion() || m.IsFlexible() != (version >= a.flexible) {

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/bucket/mem"
 )
 
-// tools/remote runs the same tests against a real S3 server.
+// tools/system/remote runs the same tests against a real S3 server.
 
 func TestMemory(t *testing.T) {
 	buckettest.Conformance(t, func(*testing.T) bucket.Store { return &mem.Store{} })

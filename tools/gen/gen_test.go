@@ -264,7 +264,7 @@ func TestDocLinks(t *testing.T) {
 				page = filepath.Base(f.path)
 			}
 			if strings.HasPrefix(page, "../") {
-				continue // not generated here; tools/repocheck follows it
+				continue // not generated here; tools/repo/check follows it
 			}
 			if !headings[page][anchor] {
 				t.Errorf("%s: the link %q leads nowhere", f.path, link)

@@ -24,7 +24,7 @@ func runs(short, all int) int {
 	return all
 }
 
-// underMutants reports whether tools/mutants runs the test. Any change to the broker changes what a
+// underMutants reports whether tools/repo/mutants runs the test. Any change to the broker changes what a
 // seed does, so a test then needs enough seeds to meet a missing rule anyway.
 func underMutants() bool { return os.Getenv("PULSEMQ_MUTANTS") != "" }
 

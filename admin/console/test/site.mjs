@@ -18,7 +18,7 @@ process.on("exit", () => {
 // clients/check uses the same directory and flags, so Go links each program only once.
 const programs = `${process.cwd()}/../../bin/clients`;
 const flags = ["-buildvcs=false", "-ldflags=-w", "-o", `${programs}/`];
-execFileSync("go", ["build", ...flags, "./cmd/pulsemq", "./cmd/pulsectl", "./tools/traffic"], {
+execFileSync("go", ["build", ...flags, "./cmd/pulsemq", "./cmd/pulsectl", "./tools/system/traffic"], {
   cwd: "../..",
 });
 

@@ -36,7 +36,7 @@ type readme struct{ release, text string }
 func readmes(root, path string) ([]readme, error) {
 	var earlier []readme
 	tested := false
-	err := readLines(filepath.Join(root, "tools/upgrade/releases.txt"), func(commit, rest string) error {
+	err := readLines(filepath.Join(root, "tools/release/upgrade/releases.txt"), func(commit, rest string) error {
 		_, release, _ := strings.Cut(rest, " ")
 		if tested = tested || release == oldestRelease; !tested {
 			return nil

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
 // project is a directory with all the programs of one SDK, which its script "build" compiles together.

@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// These tests cover servers that misbehave. tools/remote tests against a real one.
+// These tests cover servers that misbehave. tools/system/remote tests against a real one.
 
 func serve(t *testing.T, handler http.HandlerFunc) *Store {
 	t.Helper()
