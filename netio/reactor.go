@@ -25,9 +25,10 @@ type Reactor struct {
 	suspended int64 // total time that the process was suspended
 	uptime    int64 // now minus suspended
 
-	lastSuspend, resumedAt int64 // the length and the end of the last suspension
-	ticks                  int64 // calls of Tick so far
-	tickedAt               int64 // now, at the last of them
+	ticks int64 // calls of Tick so far
+
+	// The reactor began a round of reading its sockets at readingSince, and the previous one at readUpTo.
+	readingSince, readUpTo int64
 
 	unticked   int // slots whose deadlines are still to be checked
 	nextTicked int // the first of them
@@ -144,6 +145,7 @@ func NewReactor(o ReactorOptions) *Reactor {
 	r.Stats = Stats{Produce: NewLatency(), Fetch: NewLatency(), Other: NewLatency()}
 	r.snapshots.publish(&r.Stats) // so that Server.Stats never leaves out a slow reactor
 	r.beginEvent()
+	r.readingSince, r.readUpTo = r.now, r.now
 	return r
 }
 

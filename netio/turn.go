@@ -114,7 +114,9 @@ func (r *Reactor) Turn() (wait int64) {
 // Tick checks deadlines and then runs a Turn. It is called about ten times a second.
 func (r *Reactor) Tick() (wait int64) {
 	r.beginEvent()
-	r.tickedAt = r.now
+	if r.now-r.readingSince >= readRound {
+		r.readUpTo, r.readingSince = r.readingSince, r.now
+	}
 	if r.ticks++; r.ticks == 1 {
 		r.views.Shards.AddReactor()
 	}
@@ -147,22 +149,14 @@ func (r *Reactor) tickConnections() {
 // RecordSuspend records that the process was suspended for the given nanoseconds, as by SIGSTOP or
 // system sleep. That time does not count toward deadlines. If it did, the next tick would close
 // every connection that is in the middle of a request.
-func (r *Reactor) RecordSuspend(time int64) {
-	r.suspended += time
-	r.lastSuspend, r.resumedAt = time, r.clock.Monotonic()
-}
+func (r *Reactor) RecordSuspend(time int64) { r.suspended += time }
 
-// EarliestArrival returns when a request may have reached its socket, given the Now at which it was read. One
-// that was read around the end of a suspension may have waited for all of it.
-func (r *Reactor) EarliestArrival(readAt int64) int64 {
-	if r.ticks > 0 && readAt-r.tickedAt >= suspendMin { // the next tick has yet to notice this suspension
-		return r.tickedAt
-	}
-	if time.Duration(readAt-r.resumedAt).Abs() < time.Second {
-		return readAt - r.lastSuspend
-	}
-	return readAt
-}
+// readRound is the least time from a tick to the one by which the reactor has read every socket that was ready.
+const readRound = int64(250 * time.Millisecond)
+
+// EarliestArrival returns a time, on the clock of Now, before which the bytes that the reactor is reading can't have
+// reached their socket. It is normally less than a second ago. After a suspension, it is before the suspension.
+func (r *Reactor) EarliestArrival() int64 { return r.readUpTo }
 
 // deliver passes a shard's response to its session.
 func (r *Reactor) deliver(shard core.ShardID, a *mail.Response) {

@@ -46,7 +46,7 @@ func epochField(body any) *uint64 {
 
 // changeIsLate reports whether the client may have given up on the oldest exchange.
 func (s *session) changeIsLate() bool {
-	arrival := s.reactor.EarliestArrival((*s.exchanges.Front()).received)
+	arrival := (*s.exchanges.Front()).earliest
 	return s.reactor.Now()-max(arrival, s.guard.progressAt) > changeLateAfter
 }
 

@@ -21,10 +21,12 @@ func setRetention(topics ...string) *kmsg.IncrementalAlterConfigsRequest {
 	return m
 }
 
-// pause is a suspension of the node. The tick that notices it may come only after the request has been handled.
+// pause is a suspension of the node. The request arrives during it.
 type pause struct {
-	length  time.Duration
-	noticed bool
+	length      time.Duration
+	ticksBefore int // of the reactor; it has none if the node has just started
+	ticksAfter  int // before the reactor reads the request
+	ticksLater  int // before the first response from the metadata shard
 }
 
 // overtake sends a request at metadata epoch 7 to a node that has just been paused, and lets each of its changes wait at the
@@ -35,13 +37,17 @@ func overtake(t *testing.T, paused pause, wait time.Duration, topics ...string) 
 	b.view.topics = append(b.view.topics, testTopic(2, "refunds", 32, 1), testTopic(3, "returns", 48, 1))
 	b.view.epoch = 7
 	b.open() // a session starts with the current epoch
-	b.reactor.Tick()
-	b.clock.now += int64(paused.length)
-	b.receive(request(9, setRetention(topics...)))
-	if paused.noticed {
-		b.reactor.RecordSuspend(int64(paused.length))
-		b.reactor.Tick()
+	tick := func(times int) {
+		for range times {
+			b.clock.now += int64(100 * time.Millisecond)
+			b.reactor.Tick()
+		}
 	}
+	tick(paused.ticksBefore)
+	b.clock.now += int64(paused.length)
+	tick(paused.ticksAfter)
+	b.receive(request(9, setRetention(topics...)))
+	tick(paused.ticksLater)
 	b.view.epoch = 9
 	for q, ok := b.link.Requests.Pop(); ok; q, ok = b.link.Requests.Pop() {
 		b.clock.now += int64(wait)
@@ -68,15 +74,20 @@ func TestALateChangeDoesNotOverrideANewerOne(t *testing.T) {
 }
 
 func TestAChangeThatWaitedInAPausedNodeIsLate(t *testing.T) {
-	for _, noticed := range []bool{true, false} {
-		if codes, applied := overtake(t, pause{8 * time.Second, noticed}, 0, "orders"); applied != 0 || codes[0] != codeRequestTimedOut {
-			t.Errorf("noticed=%v: %d changes took effect with the errors %v, want none and a timeout", noticed, applied, codes)
+	for _, before := range []int{0, 1, 100} {
+		for _, after := range []int{0, 1, 2} {
+			for _, later := range []int{0, 1, 20} {
+				paused := pause{length: 6 * time.Second, ticksBefore: before, ticksAfter: after, ticksLater: later}
+				if codes, applied := overtake(t, paused, 0, "orders"); applied != 0 || codes[0] != codeRequestTimedOut {
+					t.Errorf("%+v: %d changes took effect with the errors %v, want none and a timeout", paused, applied, codes)
+				}
+			}
 		}
 	}
 }
 
 func TestConcurrentChangesAllTakeEffect(t *testing.T) {
-	codes, applied := overtake(t, pause{}, 1500*time.Millisecond, "orders", "refunds", "returns")
+	codes, applied := overtake(t, pause{ticksBefore: 100}, 1500*time.Millisecond, "orders", "refunds", "returns")
 	if applied != 3 || !slices.Equal(codes, make([]code, 3)) {
 		t.Errorf("%d changes took effect with the errors %v, want 3 and no errors", applied, codes)
 	}

@@ -21,7 +21,8 @@ type header struct {
 type exchange struct {
 	header
 	number   uint32
-	received int64
+	received int64 // Reactor.Now, when its header was read
+	earliest int64 // Reactor.EarliestArrival at that time
 
 	body []byte // pooled, or a copy (see pooledBodiesMax); nil for Produce
 	held int    // its share of session.held

@@ -18,7 +18,7 @@ func (s *session) begin(h header) *exchange {
 		return nil
 	}
 	x := s.reactor.getExchange(h.api)
-	x.header, x.received = h, s.reactor.Now()
+	x.header, x.received, x.earliest = h, s.reactor.Now(), s.reactor.EarliestArrival()
 	x.number = (s.first + uint32(s.exchanges.Len())) & numberMask
 	s.exchanges.Push(x)
 	return x
