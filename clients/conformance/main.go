@@ -26,7 +26,7 @@ func main() {
 	sdk := flag.String("sdk", "go", "the SDK to test; its adapter command follows --")
 	only := flag.String("run", "", "run only the scenarios whose name matches")
 	verbose := flag.Bool("v", false, "print the steps of scenarios that pass, too")
-	write := flag.Bool("write", false, "record the results and write docs/sdks.md")
+	write := flag.Bool("write", false, "record the results and write results.md")
 	faults := flag.String("faults", "", "run the fault table instead of the scenarios: sample or all")
 	everyday := flag.String("everyday", "", "run the everyday applications instead of the scenarios: sample, all or benchmark")
 	recipes := flag.String("applications", "", "run the README's recipes instead of the scenarios: build, sample or all")
