@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	readme         = "README.md"
-	performance    = "docs/performance.md"
-	moreBenchmarks = "docs/more-benchmarks.md"
+	readme      = "README.md"
+	performance = "docs/performance.md"
+	benchReadme = "bench/README.md"
 )
 
 // results are the reports of pulsebench and of the suites. A lookup that finds nothing

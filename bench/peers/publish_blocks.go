@@ -33,15 +33,15 @@ var parts = [][]block{{
 	{performance, "nats", "peers", natsBlock},
 	{performance, "hops", "hops", hopsBlock},
 }, {
-	{moreBenchmarks, "setup", "replicas restart transactions rabbitmq drivers wide", setupBlock},
-	{moreBenchmarks, "replicas", "replicas", replicasBlock},
-	{moreBenchmarks, "restart", "restart", restartBlock},
-	{moreBenchmarks, "transactions", "transactions", transactionsBlock},
-	{moreBenchmarks, "rabbitmq", "rabbitmq", rabbitMQBlock},
-	{moreBenchmarks, "drivers", "drivers", driversBlock},
-	{moreBenchmarks, "wide", "wide", wideBlock},
+	{performance, "long-setup", "replicas restart transactions rabbitmq drivers wide", setupBlock},
+	{performance, "replicas", "replicas", replicasBlock},
+	{performance, "restart", "restart", restartBlock},
+	{performance, "transactions", "transactions", transactionsBlock},
+	{performance, "rabbitmq", "rabbitmq", rabbitMQBlock},
+	{performance, "drivers", "drivers", driversBlock},
+	{performance, "wide", "wide", wideBlock},
 }, {
-	{performance, "simulated", "simulated", simulatedBlock},
+	{benchReadme, "simulated", "simulated", simulatedBlock},
 }, {
 	{performance, "failures", "failures/failures failures_others/failures", failuresBlock},
 	{performance, "sdk-failures", "failures_sdks/failures", sdkFailuresBlock},

@@ -13,7 +13,7 @@ import (
 const servicesText = `### Many clients on three nodes
 
 In this test, %s exchange %s messages a second through three replicas. Latency runs from a send to its
-consumer. The [minimal broker](benchmarks/README.md#many-clients-and-the-minimal-broker) only replicates, fsyncs and delivers, so it
+consumer. The [minimal broker](../bench/README.md#many-clients-and-the-minimal-broker) only replicates, fsyncs and delivers, so it
 shows what this machine allows. All nodes and clients share the cores, and latency rises steeply as CPU use nears 100%%.`
 
 func servicesBlock(r *results) string {
@@ -79,7 +79,7 @@ func (r *results) driverKeptUp(driver string) bool {
 	return keptUp(r.figureOf(&r.drivers, rowWarm, driver), r.figureOf(&r.drivers, rowOffered, figureRate).Median)
 }
 
-const restartText = `## During a rolling restart
+const restartText = `### During a rolling restart
 
 One producer sends %s to one consumer, through 12 partitions with three replicas. In each run, all three
 nodes stop, start and take their leaders back, one after another. The delay runs from a send to its consumer. Kafka runs
@@ -96,7 +96,7 @@ func restartBlock(r *results) string {
 		table(row{"Broker and client", "Longest delay (ms)", "p99 (ms)", "Repeated deliveries"}, rows...))
 }
 
-const replicasText = `## Kafka with three replicas
+const replicasText = `### Kafka with three replicas
 
 Both brokers have three nodes, 12 partitions and the same client, franz-go. The peak is that of one producer.
 

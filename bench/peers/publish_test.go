@@ -28,7 +28,7 @@ func write(t *testing.T, file, text string) {
 // copyDocuments copies the real documents, so that the tests also check their markers.
 func copyDocuments(t *testing.T) (root string) {
 	root = t.TempDir()
-	for _, name := range []string{readme, performance, moreBenchmarks} {
+	for _, name := range []string{readme, performance, benchReadme} {
 		write(t, filepath.Join(root, name), read(t, "../..", name))
 	}
 	return root
@@ -89,13 +89,16 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 	}
 }
 
-func TestEachPageStatesItsSetupOnce(t *testing.T) {
+func TestEachPartStatesItsSetupOnce(t *testing.T) {
 	root := copyDocuments(t)
-	before := read(t, root, moreBenchmarks)
+	_, before, found := strings.Cut(read(t, root, performance), "\n## Longer benchmarks\n")
+	if !found {
+		t.Fatalf("%s has no longer benchmarks", performance)
+	}
 	check(t, publish(root, writeResults(t, "nothing")))
 	first := read(t, root, performance)
-	if read(t, root, moreBenchmarks) != before {
-		t.Error("the second page was changed without its reports")
+	if !strings.HasSuffix(first, before) {
+		t.Error("the longer benchmarks were changed without their reports")
 	}
 	for _, text := range []string{"Test CPU", "PulseMQ 1.0", "1,230,000 (1,000,000 to 2,000,000)",
 		"3 per figure. Timed runs last 2 to 10 s.\nRuns with over 10% CPU steal time: 4 discarded"} {
@@ -115,7 +118,7 @@ func TestSecondSetupNeedsAllOfItsReports(t *testing.T) {
 	}
 	root, documents := copyDocuments(t), make(map[string]string)
 	check(t, r.writePart(documents, root, part[:1]))
-	wantIn(t, documents[filepath.Join(root, moreBenchmarks)], "**Machine:** Other CPU")
+	wantIn(t, documents[filepath.Join(root, performance)], "**Machine:** Other CPU")
 	if note := r.measuredApart(env); note != "" {
 		t.Errorf("a table repeats its setup: %s", note)
 	}
@@ -138,7 +141,7 @@ func TestLoadThatFellBehindHasNoLatency(t *testing.T) {
 	check(t, publish(root, dir))
 	wantIn(t, read(t, root, readme), "| fell behind at 900 messages/s |")
 	wantIn(t, read(t, root, performance), "| 900 | fell behind | fell behind | fell behind |")
-	wantIn(t, read(t, root, moreBenchmarks), "| Cold, p99 (ms) | 40 | 20 |", "| Warm, p99 (ms) | 4 | fell behind |",
+	wantIn(t, read(t, root, performance), "| Cold, p99 (ms) | 40 | 20 |", "| Warm, p99 (ms) | 4 | fell behind |",
 		"| Cold, p99.9 (ms) | too few samples | too few samples |", "| Warm, p99.9 (ms) | 8 | fell behind |")
 }
 
@@ -193,7 +196,7 @@ func TestSectionsAppearWithTheirResults(t *testing.T) {
 		root, dir := copyDocuments(t), t.TempDir()
 		check(t, report.WriteFile(filepath.Join(dir, name+".json"), d.report.WriteJSON))
 		check(t, publish(root, dir))
-		wantIn(t, read(t, root, performance)+read(t, root, moreBenchmarks), want...)
+		wantIn(t, read(t, root, performance)+read(t, root, benchReadme), want...)
 	}
 }
 
@@ -225,8 +228,8 @@ func TestReportsArePublishedSeparately(t *testing.T) {
 		check(t, publish(root, dir))
 	}
 	wantIn(t, read(t, root, performance), "| C# | PulseMQ | 7 | 7 | 7 |", "| 7 | 7 |  |")
-	wantIn(t, read(t, root, moreBenchmarks), "| 3 | "+queueDrain+" | 8 | 9 |")
-	wantIn(t, read(t, root, moreBenchmarks), "| C# | PulseMQ | 6 | 6 | 6 | 6 |", "batch calls | 6 | 6 |  |  |")
+	wantIn(t, read(t, root, performance), "| 3 | "+queueDrain+" | 8 | 9 |")
+	wantIn(t, read(t, root, performance), "| C# | PulseMQ | 6 | 6 | 6 | 6 |", "batch calls | 6 | 6 |  |  |")
 	if read(t, root, readme) != read(t, "../..", readme) {
 		t.Errorf("the headline figures of %s were changed without their reports", readme)
 	}

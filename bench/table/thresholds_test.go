@@ -9,7 +9,7 @@ import (
 
 // Every row is documented and has a threshold, and every threshold belongs to a row.
 func TestRowsHaveDocsAndThresholds(t *testing.T) {
-	text, err := os.ReadFile("../../docs/benchmarks/README.md")
+	text, err := os.ReadFile("../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestRowsHaveDocsAndThresholds(t *testing.T) {
 			t.Errorf("row %s has no threshold", row)
 		}
 		if !strings.Contains(string(text), "`"+row+"`") {
-			t.Errorf("docs/benchmarks/README.md says nothing of row %s", row)
+			t.Errorf("bench/README.md says nothing of row %s", row)
 		}
 	}
 }
