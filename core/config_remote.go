@@ -92,7 +92,7 @@ var remoteKeys = []Key{
 		"How often each partition deletes its expired objects from the bucket. Lower it to test retention. A deleted topic's objects are always kept for an hour.",
 		func(c *Config) any { return &c.Remote.SweepInterval }},
 	{"remote.storage.enable", "false", Domain{Kind: KindBool},
-		"Upload topics to remote.url. Default for the topic setting remote.storage.enable. Needs feature level 7.",
+		"Upload topics to remote.url. Default for the topic setting remote.storage.enable.",
 		func(c *Config) any { return &c.Remote.Topics.Enabled }},
 	{"remote.restore.point.ms", "5m", restorePointDomain,
 		"How often each partition of a tiered topic uploads a restore point. Default for the topic setting remote.restore.point.ms.",

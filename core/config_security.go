@@ -232,7 +232,7 @@ var securityKeys = []Key{
 		"File with a Bearer token for scraping /metrics without a user account. The token grants no other access and must have at least 20 characters. The file is reread for each scrape. `auto` means not set.",
 		func(c *Config) any { return &c.Security.MetricsTokenFile }},
 	{"security.stop-unauthorized-schedules", "true", Domain{Kind: KindBool},
-		"Skip a cron schedule's runs while the principal that last set it is deleted or disabled, or may not produce to the topic. With `false`, only a deny ACL stops a schedule. Schedules that were set without authentication, over admin.sock or below feature level 10 keep running. Use the same value on all nodes.",
+		"Skip a cron schedule's runs while the principal that last set it is deleted or disabled, or may not produce to the topic. With `false`, only a deny ACL stops a schedule. Schedules that were set without authentication or over admin.sock have no principal, and keep running. Use the same value on all nodes.",
 		func(c *Config) any { return &c.Security.StopSchedules }},
 
 	{"oidc.issuer", "auto", urlDomain,

@@ -8,7 +8,7 @@ const (
 	GroupLimitNone GroupLimit = iota
 	GroupLimitMembers
 	GroupLimitSize
-	GroupLimitLevel
+	_ // unused, so that the other numbers stay the same
 	GroupLimitCoordinator
 	GroupLimitMemory
 )
@@ -20,8 +20,6 @@ func (l GroupLimit) String() string {
 		return "it has 1,000 consumers: run fewer, or split the group"
 	case GroupLimitSize:
 		return "its subscriptions and assignments are too large: split its topics among several groups"
-	case GroupLimitLevel:
-		return "its subscriptions need feature level 10: run pulsectl upgrade finalize"
 	case GroupLimitCoordinator:
 		return "its coordinator is full: delete unused groups"
 	case GroupLimitMemory:

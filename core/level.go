@@ -10,6 +10,9 @@ import "fmt"
 // the upgrade is finalized. A released level is frozen, and later changes use the next number.
 type Level uint16
 
+// The levels below LevelFloor describe stored data. Only three kinds of code compare with them: the metadata
+// state machine, which replays old logs, the readers of stored formats, and the startup that migrates.
+// Code that serves clients can rely on LevelFloor.
 const (
 	// LevelFirst is what release 0.1 reads and writes.
 	LevelFirst Level = iota + 1

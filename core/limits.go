@@ -140,7 +140,7 @@ const (
 	QueueBytesMax     = 5 << 20
 	QueueTextBytesMax = 1 << 20
 
-	// ProgressBytesMax limits the cursors and windows together. From LevelJobs on, the windows may
+	// ProgressBytesMax limits the cursors and windows together. The windows may
 	// exceed QueueBytesMax by the space that the cursors don't use.
 	ProgressBytesMax = StateFrameBytesMax + QueueBytesMax
 

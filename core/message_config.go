@@ -53,7 +53,7 @@ const (
 	UnfinishedKeep = iota
 	UnfinishedDelete
 	// UnfinishedReject is like UnfinishedKeep, but also keeps the messages of a topic that has no queue group
-	// yet. It needs LevelJobs.
+	// yet.
 	UnfinishedReject
 )
 

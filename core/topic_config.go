@@ -48,7 +48,7 @@ const (
 	CleanupDelete CleanupPolicy = iota
 	// CleanupCompact keeps the newest record of each key.
 	CleanupCompact
-	// CleanupCompactDelete does both. It needs LevelCluster.
+	// CleanupCompactDelete does both.
 	CleanupCompactDelete
 )
 
@@ -131,7 +131,7 @@ var topicKeys = []TopicKey{
 		"How many bytes of messages each partition keeps. Beyond that, the oldest segments are deleted, unless they have unfinished jobs (see retention.unfinished). A segment is at most half this size. Committed offsets have a separate limit of the same size.",
 		func(c *TopicConfig) any { return &c.RetentionBytes }},
 	{"retention.unfinished", "", Domain{Kind: KindChoice, Choices: []string{"keep", "delete", "reject-producers"}},
-		"Whether retention deletes jobs that a queue group has not finished. With `keep`, it doesn't, and a partition rejects new messages while its unfinished jobs or waiting dead letters fill retention.bytes. `reject-producers` also keeps all messages while the topic has no queue group. With `delete`, retention ignores jobs. Topics created before feature level 5 use `delete`, and `reject-producers` needs level 9.",
+		"Whether retention deletes jobs that a queue group has not finished. With `keep`, it doesn't, and a partition rejects new messages while its unfinished jobs or waiting dead letters fill retention.bytes. `reject-producers` also keeps all messages while the topic has no queue group. With `delete`, retention ignores jobs.",
 		func(c *TopicConfig) any { return &c.RetentionUnfinished }},
 	{"retention.strict", "", Domain{Kind: KindBool},
 		"Hide expired messages from Kafka consumers too. By default, a Kafka consumer that asks for an expired message's offset gets it until its segment is deleted, so that replays from the earliest offset don't fail.",

@@ -65,8 +65,7 @@ func (c TopicConfig) LevelErrors(level Level) ConfigErrors {
 		Problem: fmt.Sprintf("this value needs feature %v: run pulsectl upgrade finalize", LevelJobs)}}
 }
 
-// SizeErrors reports the sizes that release 0.2 would not honor, if the level still allows that
-// release to run.
+// SizeErrors reports the sizes that the metadata rejected below LevelSafeguards. Old logs must replay the same way.
 func (c TopicConfig) SizeErrors(defaults TopicConfig, level Level) ConfigErrors {
 	switch {
 	case level >= LevelSafeguards:

@@ -121,7 +121,7 @@ func (c *Conn) identityWithHost() *access.Identity {
 // An anonymous client is stored only if the cluster has a deny, so that other clusters don't pay for it.
 func (c *Conn) Creator() string {
 	g, id := &c.reactor.auth, c.login.identity
-	if id == nil && !g.hasDenies() || c.Identity().Via == viaSocket || c.reactor.view.Level() < core.LevelOperations {
+	if id == nil && !g.hasDenies() || c.Identity().Via == viaSocket {
 		return ""
 	}
 	return g.policy.Creator(c.identityWithHost())

@@ -11,12 +11,12 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// topiclessView is a view at feature level 9 that has only a policy.
+// topiclessView is a view that has only a policy.
 type topiclessView struct{ policyView }
 
 func (topiclessView) TopicsAfter(string, func(*core.Topic) bool) {}
 func (topiclessView) QueueGroups(func(*core.QueueGroup) bool)    {}
-func (topiclessView) Level() core.Level                          { return core.LevelJobs }
+func (topiclessView) Level() core.Level                          { return core.LevelFloor }
 
 // connectWithACLs returns a connection that may use testTopic, and to which count other ACLs apply.
 func connectWithACLs(count int) *Conn {

@@ -312,11 +312,6 @@ func (in *Ingest) checkHeader(batch []byte, repairTime bool) *proto.Error {
 	if err != nil {
 		return proto.AsError(err)
 	}
-	if proto.Batch(batch).HasAttributes() && in.conn.reactor.View().Level() < core.LevelQueues {
-		return proto.CodeUnsupportedVersion.Errorf(
-			"message IDs, TTLs and other message attributes need feature %v: run pulsectl upgrade finalize first",
-			core.LevelQueues)
-	}
 	count, limit := int(proto.Batch(batch).Count()), in.conn.reactor.settings.BatchRecordsMax
 	if count <= limit {
 		return nil

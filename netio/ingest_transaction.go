@@ -19,39 +19,15 @@ const (
 	transactionalBit  = 0x10
 )
 
-var (
-	errTransactionsNotFinalized = proto.CodeUnsupportedVersion.Errorf(
-		"transactions need feature %v: run pulsectl upgrade finalize first", core.LevelTransactions)
-	errTransactionsLevelStale = &proto.Error{Code: proto.CodeNotLeader,
-		Text: "this node cannot determine whether transactions are enabled, because its metadata may be out of date; try again"}
-)
-
-// CheckTransactionsEnabled returns an error below core.LevelTransactions. The error is retriable if
-// this node may have missed the end of the upgrade.
-func (r *Reactor) CheckTransactionsEnabled() *proto.Error {
-	switch {
-	case r.View().Level() >= core.LevelTransactions:
-		return nil
-	case r.Stale():
-		return errTransactionsLevelStale
-	}
-	return errTransactionsNotFinalized
-}
-
 // checkTransaction checks that a batch's header agrees with the transaction that its request names,
 // and sets in.transaction for the shard. The batch's records need not have arrived.
 func (in *Ingest) checkTransaction(b proto.Batch) *proto.Error {
 	named := in.named
 	producer := core.Producer{ID: core.ProducerID(b.ProducerID()), Epoch: b.ProducerEpoch()}
-	disabled := in.conn.reactor.CheckTransactionsEnabled()
 	switch {
-	case named == nil && disabled != nil:
-		return nil // the ID is still an ordinary one, as it was in releases 0.1 and 0.2
 	case named == nil:
 		return proto.CodeInvalidRequest.Errorf(
 			"producer ID %d belongs to a transactional producer, but the request names no transaction", producer.ID)
-	case disabled != nil:
-		return disabled
 	case !producer.ID.Transactional():
 		return proto.CodeUnknownTransaction.Errorf(
 			"the request names a transaction, but the batch's producer ID %d was not issued for one", producer.ID)

@@ -145,20 +145,12 @@ func (c *Conn) Readable() mail.TopicAccess {
 }
 
 // AllowPattern authorizes a subscription by regular expression. The coordinator leaves out the topics
-// that are not Readable. Release 0.4's coordinator does not, so until the upgrade is finalized, the
-// client needs the permission on all topics that the pattern can ever match.
+// that are not Readable.
 func (c *Conn) AllowPattern(pattern string, permission proto.Right) *proto.Error {
 	for _, prefix := range access.PatternPrefixes(pattern) {
 		c.recordRead(readPrefix, prefix)
 	}
-	if c.reactor.view.Level() >= core.LevelOperations {
-		return c.AllowAnyTopic(permission)
-	}
-	if c.Unrestricted() || c.Permissions().OnPattern(pattern).Has(permission) {
-		return nil
-	}
-	return c.denial("pattern:"+pattern, permission, "every topic that the pattern "+core.Quote(pattern)+
-		` can match; start the pattern with a granted prefix, and escape dots as \.`)
+	return c.AllowAnyTopic(permission)
 }
 
 func cacheUsed[K comparable](used map[K]access.PermissionSet, key K, permission proto.Right) {

@@ -34,23 +34,20 @@ const (
 	// Unassigns a role.
 	AccessOpUnassign AccessOp = 9
 	// Replaces the quota, but keeps its transactional_ids if that field is 0, so that older clients don't erase it.
-	// To set the default quota, use the principal name `default` (feature level 5). A quota on a role or group needs
-	// feature level 13.
+	// To set the default quota, use the principal name `default`.
 	AccessOpSetQuota AccessOp = 10
 	// Sets a user's password for one SCRAM mechanism. If an old password is still valid because of keep_old_ms, it
-	// is revoked. To remove a mechanism, send a verifier with only `mechanism` set. Needs feature level 5.
+	// is revoked. To remove a mechanism, send a verifier with only `mechanism` set.
 	AccessOpSetVerifier AccessOp = 11
-	// Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9.
+	// Sets only the quota's transactional_ids. 0 removes that limit.
 	AccessOpSetTransactionQuota AccessOp = 12
-	// Stores an ACL if it does not exist. The change's principal must be empty, because the ACL has its own. Needs
-	// feature level 10.
+	// Stores an ACL if it does not exist. The change's principal must be empty, because the ACL has its own.
 	AccessOpAddACL AccessOp = 13
-	// Removes the ACL that matches exactly, if there is one. The change's principal must be empty. Needs feature
-	// level 10.
+	// Removes the ACL that matches exactly, if there is one. The change's principal must be empty.
 	AccessOpRemoveACL AccessOp = 14
-	// Sets only the quota's produce_bytes. 0 removes that limit. Needs feature level 10.
+	// Sets only the quota's produce_bytes. 0 removes that limit.
 	AccessOpSetProduceQuota AccessOp = 15
-	// Sets only the quota's fetch_bytes. 0 removes that limit. Needs feature level 10.
+	// Sets only the quota's fetch_bytes. 0 removes that limit.
 	AccessOpSetFetchQuota AccessOp = 16
 )
 
@@ -114,7 +111,7 @@ const (
 	ResourceGroup Resource = 1
 	// The cluster, which has no name.
 	ResourceCluster Resource = 2
-	// Transactional IDs. Needs feature level 6.
+	// Transactional IDs.
 	ResourceTransaction Resource = 3
 )
 
@@ -710,8 +707,7 @@ type AccessSecret struct {
 	CreatedMs uint64
 	// When a replaced password expires. Set by the broker. (Tag 1; omitted if 0.)
 	ExpiresMs uint64
-	// Verifiers that use a different mechanism, salt length or iteration count. Storing them needs feature level 5.
-	// (Tag 2; omitted if empty.)
+	// Verifiers that use a different mechanism, salt length or iteration count. (Tag 2; omitted if empty.)
 	Verifiers []AccessVerifier
 }
 
@@ -849,16 +845,14 @@ type AccessQuota struct {
 	FetchBytes uint64
 	// Concurrent connections to each broker.
 	Connections uint32
-	// Maximum number of topics that the principal can manage, across the cluster. Needs feature level 5. (Tag 0;
-	// omitted if 0.)
+	// Maximum number of topics that the principal can manage, across the cluster. (Tag 0; omitted if 0.)
 	Topics uint32
-	// Maximum total number of partitions in those topics. Needs feature level 5. (Tag 1; omitted if 0.)
+	// Maximum total number of partitions in those topics. (Tag 1; omitted if 0.)
 	Partitions uint32
-	// Maximum number of groups that the principal can join or manage, across the cluster. Needs feature level 5.
-	// (Tag 2; omitted if 0.)
+	// Maximum number of groups that the principal can join or manage, across the cluster. (Tag 2; omitted if 0.)
 	Groups uint32
 	// Maximum number of transactional IDs that the principal can have, across the cluster. Each of the 16
-	// coordinators allows a sixteenth, rounded up. Needs feature level 9. (Tag 3; omitted if 0.)
+	// coordinators allows a sixteenth, rounded up. (Tag 3; omitted if 0.)
 	TransactionalIDs uint32
 }
 

@@ -32,13 +32,13 @@ const (
 	// Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority of a partition's
 	// replicas. The response's `moves` lists the partitions that may lose records.
 	ClusterActionAbandon ClusterAction = 9
-	// Move the leaders off node_id, but no replicas. Needs feature level 10.
+	// Move the leaders off node_id, but no replicas.
 	ClusterActionStartMaintenance ClusterAction = 10
 	// Let node_id lead again.
 	ClusterActionEndMaintenance ClusterAction = 11
-	// Set the default of the topic setting leader.racks, then balance. Needs feature level 12.
+	// Set the default of the topic setting leader.racks, then balance.
 	ClusterActionPreferRacks ClusterAction = 12
-	// Remove the pins of the given topic, then balance. Needs feature level 12.
+	// Remove the pins of the given topic, then balance.
 	ClusterActionUnpin ClusterAction = 13
 )
 

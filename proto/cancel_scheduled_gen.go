@@ -13,14 +13,13 @@ type CancelScheduledRequest struct {
 	Matches []ScheduledMatch
 	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
-	// Cancel every scheduled message. Recurring schedules are not affected. `matches` must be empty. Needs feature
-	// level 5. (Tag 0; omitted if 0.)
+	// Cancel every scheduled message. Recurring schedules are not affected. `matches` must be empty. (Tag 0; omitted
+	// if 0.)
 	All bool
-	// Deliver one message now instead of at its due time. `matches` must be empty, so a broker before 0.4 returns
-	// INVALID_REQUEST. (Tag 1; omitted if nil.)
+	// Deliver one message now instead of at its due time. `matches` must be empty. (Tag 1; omitted if nil.)
 	Deliver *EarlyDelivery
-	// Cancel only this message. `matches` must be empty, so a broker before 0.10 returns INVALID_REQUEST. Needs
-	// feature level 10. (Tag 2; omitted if nil.)
+	// Cancel only this message. `matches` must be empty, so a broker before 0.10 returns INVALID_REQUEST. (Tag 2;
+	// omitted if nil.)
 	One *EarlyDelivery
 }
 
@@ -189,8 +188,7 @@ func (m *CancelScheduledResponse) Decode(b []byte) error {
 }
 
 // EarlyDelivery is the message to deliver now or to cancel. If several pending messages have its key or ID and
-// its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be
-// unique.
+// its due time, the request fails with INVALID_REQUEST.
 type EarlyDelivery struct {
 	// The message's key or ID.
 	Message ScheduledMatch

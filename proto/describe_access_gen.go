@@ -137,7 +137,7 @@ type DescribeAccessResponse struct {
 	OnlyOwnACLs bool
 	// With with_acls: the distinguished name in the caller's certificate. (Tag 2; omitted if empty.)
 	CallerSubject string
-	// Present with for_review, from release 0.9. (Tag 3; omitted if nil.)
+	// Present with for_review. (Tag 3; omitted if nil.)
 	Review *AccessReview
 }
 

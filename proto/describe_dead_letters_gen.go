@@ -108,7 +108,7 @@ type DescribeDeadLettersResponse struct {
 	Ranges []DeadLetterRange
 	// True if more ranges follow. Request them from the last range's next_offset.
 	More bool
-	// True if the feature level allows MARK_DEAD_LETTERS.
+	// Always true. Clients of release 0.9 need it to use MARK_DEAD_LETTERS.
 	CanMark bool
 	// Up to 1,000 groups in which replays with a filter or a destination stored their progress before feature level
 	// 9. The ranges include only replays of all messages or of one message.

@@ -95,8 +95,7 @@ type DescribeGroupResponse struct {
 	// The members, sorted by ID.
 	Members []GroupMember
 	// The topics in `check_topics` that are known to have none of the group's offsets or job states. A client that
-	// collects those can skip these topics while they are unavailable. Absent before release 0.7. (Tag 0; omitted if
-	// empty.)
+	// collects those can skip these topics while they are unavailable. (Tag 0; omitted if empty.)
 	UnusedTopics [][16]byte
 }
 

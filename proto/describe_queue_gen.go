@@ -195,8 +195,8 @@ func (m *DescribeQueueRequest) Decode(b []byte) error {
 type DescribeQueueResponse struct {
 	// One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.
 	Items []QueuePartition
-	// If `all` is set, the partitions that the broker searched. Absent before release 0.4, and if it would exceed
-	// 256 KiB. To be sure of a partition without it, name the partition in `items`. (Tag 0; omitted if nil.)
+	// If `all` is set, the partitions that the broker searched. Absent if it would exceed 256 KiB. To be sure of a
+	// partition without it, name the partition in `items`. (Tag 0; omitted if nil.)
 	Coverage *Coverage
 }
 
@@ -294,16 +294,15 @@ type QueuePartition struct {
 	Dying uint64
 	// Records that failed permanently (out of attempts, or rejected) while the topic had no dead-letter topic.
 	Dead uint64
-	// Number of records that are in flight or about to be. Below feature level 9, all records from the oldest
-	// unsettled one to high_offset.
+	// Number of records that are in flight or about to be.
 	WindowRecords uint64
 	// The limit on window_records. At the limit, no new record is leased.
 	WindowRecordsMax uint64
 	// Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for records that are not
 	// dead.
 	Blockers []QueueBlocker
-	// Ranges of dead records, oldest first. Below feature level 9, only those that the group has moved past. The
-	// list is limited by the size of the response. (Tag 0; omitted if empty.)
+	// Ranges of dead records, oldest first. The list is limited by the size of the response. (Tag 0; omitted if
+	// empty.)
 	DeadPlaces []QueuePlace
 	// The reason that deliveries from this partition are held back. (Tag 1; omitted if 0.)
 	Hold QueueHold
@@ -316,7 +315,7 @@ type QueuePartition struct {
 	// All records that are waiting for a worker or for their key, excluding the offset gaps that the broker has
 	// found. With priorities, it is an upper bound. Valid only if has_ready is set. (Tag 4; omitted if 0.)
 	Ready uint64
-	// True from release 0.4 on. It distinguishes a ready count of 0 from a missing one. (Tag 7; omitted if 0.)
+	// Always true. Clients of release 0.9 need it to use the ready count. (Tag 7; omitted if 0.)
 	HasReady bool
 	// Unfinished records that may have crashed their workers. Each worker gets one of them at a time. (Tag 8;
 	// omitted if 0.)

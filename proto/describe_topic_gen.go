@@ -215,8 +215,7 @@ type PartitionDescription struct {
 	// The high watermark including the records that wait for an open transaction. Absent if there are none. (Tag 1;
 	// omitted if 0.)
 	ActualHighWatermark int64
-	// The shard of the leader that has the partition. Absent on error, and from brokers before release 0.8. (Tag 2;
-	// omitted if nil.)
+	// The shard of the leader that has the partition. Absent on error. (Tag 2; omitted if nil.)
 	Shard *PartitionShard
 }
 
@@ -345,8 +344,7 @@ type PartitionStorage struct {
 	DamagesTotal uint32
 	// The corrupt ranges, in ascending order.
 	Damages []StoredDamage
-	// The followers that finished the latest verification requested from this leader. Requires feature level 5. (Tag
-	// 0; omitted if empty.)
+	// The followers that finished the latest verification requested from this leader. (Tag 0; omitted if empty.)
 	Followers []FollowerScrub
 }
 

@@ -65,7 +65,7 @@ type DescribeTransactionsRequest struct {
 	OpenOnly bool
 	// Maximum IDs per page. 0 uses the broker's default.
 	PageMax uint32
-	// Starts or ends a watch instead of listing IDs. Brokers before release 0.4 ignore it. (Tag 0; omitted if nil.)
+	// Starts or ends a watch instead of listing IDs. (Tag 0; omitted if nil.)
 	Watch *ProducerWatch
 }
 

@@ -90,7 +90,7 @@ type ExportJobsRequest struct {
 	// Return `archived` instead of `ranges`. from_offset and next_offset are then positions in the archive. (Tag 0;
 	// omitted if 0.)
 	Archive bool
-	// What to return of the archive. A broker before 0.6 always returns `archived`. (Tag 1; omitted if 0.)
+	// What to return of the archive. (Tag 1; omitted if 0.)
 	View ArchiveView
 }
 

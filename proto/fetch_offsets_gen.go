@@ -74,8 +74,8 @@ func (m *FetchOffsetsRequest) Decode(b []byte) error {
 type FetchOffsetsResponse struct {
 	// One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.
 	Items []FetchOffsetsResult
-	// If `all` is set, the partitions that the broker searched. Absent before release 0.4, and if it would exceed
-	// 256 KiB. To be sure of a partition without it, name the partition in `items`. (Tag 0; omitted if nil.)
+	// If `all` is set, the partitions that the broker searched. Absent if it would exceed 256 KiB. To be sure of a
+	// partition without it, name the partition in `items`. (Tag 0; omitted if nil.)
 	Coverage *Coverage
 }
 
@@ -204,15 +204,15 @@ type FetchOffsetsResult struct {
 	// The offset after the last record that consumers can read, or -1 on error. If transactions have left an offset
 	// gap at the end of the partition, it excludes that gap, so a group that has read everything has no lag. If the
 	// committed offset is inside that gap or inside an open transaction, this field equals the committed offset. If
-	// the request does not take ownership, this field also counts the records that an open transaction blocks (since
-	// release 0.4), so that they show as lag.
+	// the request does not take ownership, this field also counts the records that an open transaction blocks, so
+	// that they show as lag.
 	HighWatermark int64
 	// How many of the offsets between the committed offset and high_watermark are known to belong to aborted records
-	// or Kafka's transaction markers. Subtract it from the lag. Absent before release 0.4, and if the request takes
-	// ownership. (Tag 0; omitted if 0.)
+	// or Kafka's transaction markers. Subtract it from the lag. Absent if the request takes ownership. (Tag 0;
+	// omitted if 0.)
 	GapOffsets int64
-	// The negative offset that a Kafka client has committed, or 0. The committed field is then -1. Absent before
-	// release 0.9. (Tag 1; omitted if 0.)
+	// The negative offset that a Kafka client has committed, or 0. The committed field is then -1. (Tag 1; omitted
+	// if 0.)
 	NegativeCommit int64
 }
 

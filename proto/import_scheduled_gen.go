@@ -6,10 +6,10 @@ import "encoding/binary"
 
 // ImportScheduledRequest carries either a page of messages, or the other changes.
 type ImportScheduledRequest struct {
-	// The ID of the schedule topic. If it is zero, the broker only checks the feature level.
+	// The ID of the schedule topic. If it is zero, the broker does nothing.
 	TopicID [16]byte
-	// The ID of the other cluster's schedule topic. It must be the same in all requests. From feature level 14, the
-	// topic's `mirror.source.id` can take its place until that cluster has a schedule topic.
+	// The ID of the other cluster's schedule topic. It must be the same in all requests. The topic's
+	// `mirror.source.id` can take its place until that cluster has a schedule topic.
 	SourceID [16]byte
 	// Removes the messages that the other cluster has delivered.
 	Released []ScheduledMark

@@ -95,8 +95,7 @@ type ListGroupsResponse struct {
 	Groups []ListedGroup
 	// The cursor for the next page, or empty on the last page.
 	Cursor []byte
-	// The partitions of `__groups` whose last group is on this page. Absent before release 0.4. (Tag 0; omitted if
-	// nil.)
+	// The partitions of `__groups` whose last group is on this page. (Tag 0; omitted if nil.)
 	Coverage *Coverage
 }
 

@@ -171,9 +171,8 @@ type MetadataResponse struct {
 	Topics []MetadataTopic
 	// The cursor for the next page, or empty on the last page.
 	Cursor []byte
-	// How long a broker may be silent before the cluster replaces it as a leader (cluster.failure-timeout). Clients
-	// derive their own failover timing from the latest value. Absent on a standalone broker and in a cluster below
-	// feature level 14. (Tag 0; omitted if 0.)
+	// How long a broker may be silent before the cluster replaces it as a leader (cluster.failure-timeout). Only the
+	// SDKs of release 0.9 use it. Absent on a standalone broker. (Tag 0; omitted if 0.)
 	FailureTimeoutMs uint32
 	// The nodes that have stopped responding to this node without closing their connections. It is present only in
 	// the response to a watch. (Tag 1; omitted if empty.)

@@ -87,8 +87,7 @@ type ProduceRequest struct {
 	// The transaction that the batch belongs to. The batch has the same producer ID and epoch, and acks must be 1.
 	// (Tag 0; omitted if nil.)
 	Transaction *TransactionRef
-	// Marks a batch in a transaction as a replay of dead letters. Brokers before 0.8 ignore it. (Tag 1; omitted if
-	// nil.)
+	// Marks a batch in a transaction as a replay of dead letters. (Tag 1; omitted if nil.)
 	Replay *ReplayChecks
 	// Exactly one record batch. After decoding, it aliases the input.
 	Batch []byte

@@ -25,11 +25,9 @@ type Error struct {
 	Limit uint64
 	// The supported versions of the command. (Tag 6; omitted if nil.)
 	Versions *VersionRange
-	// AUTH failed, and only other credentials can work. Brokers before release 0.9 never set it. (Tag 7; omitted if
-	// 0.)
+	// AUTH failed, and only other credentials can work. (Tag 7; omitted if 0.)
 	CredentialsInvalid bool
-	// AUTH failed although the credentials are valid, because their principal is disabled. Brokers before release
-	// 0.9 never set it. (Tag 8; omitted if 0.)
+	// AUTH failed although the credentials are valid, because their principal is disabled. (Tag 8; omitted if 0.)
 	PrincipalDisabled bool
 }
 
@@ -790,7 +788,7 @@ type RecurringSchedule struct {
 	// The message that the next run delivers. Headers that start with mq- are not allowed, except for mq-priority.
 	Message ScheduledMessage
 	// Identifies the client that last set the schedule. Runs are skipped while an ACL denies that client writing.
-	// Set by the broker from feature level 10, and sent only in exports and imports. (Tag 0; omitted if empty.)
+	// Set by the broker, and sent only in exports and imports. (Tag 0; omitted if empty.)
 	Creator string
 }
 

@@ -139,9 +139,8 @@ func (l *Log) IsCompacted() bool { return l.options.Compact }
 // maybeCompact starts a pass if enough of the log is uncompacted, tombstones have expired or the
 // compaction deadline is near. It reports whether it did.
 func (c *compactor) maybeCompact(l *Log) bool {
-	segments := c.withoutRecent(l, l.onlyUploaded(l.compactable(), c.ports.Level))
-	keepState := !c.hasLevel(core.LevelSafeguards)
-	dirty, all := compact.DirtyBytes(segments, keepState)
+	segments := c.withoutRecent(l, l.onlyUploaded(l.compactable()))
+	dirty, all := compact.DirtyBytes(segments)
 	points := compact.CleanPoints(segments)
 	droppable := points.Droppable(c.steady.At(c.mono), l.tombstoneNanos())
 	worth := dirty > 0 && dirty*100 >= all*compactDirtyPercent ||
@@ -150,8 +149,7 @@ func (c *compactor) maybeCompact(l *Log) bool {
 		return false
 	}
 	l.compaction.dropped = droppable
-	job := &compact.Pass{Segments: segments, MapBytes: c.reserveKeys(), KeepState: keepState,
-		TombstoneRetention: l.tombstoneNanos(), RecordBounds: c.repairsSegments()}
+	job := &compact.Pass{Segments: segments, MapBytes: c.reserveKeys(), TombstoneRetention: l.tombstoneNanos()}
 	if lag := l.options.CompactLagMinNanos; lag > 0 {
 		clock, mono := c.steady.Clone(), c.mono
 		job.TooRecent = func(appendTime int64) bool { return clock.Age(appendTime, mono) < lag }
@@ -220,11 +218,10 @@ const copyPauseMax = int64(2 * time.Minute)
 // a long pause, it may have aborted batches whose markers the leader has since dropped.
 func (l *Log) MayResumeCopy(pause int64) bool { return !l.options.Compact || pause < copyPauseMax }
 
-// mayBeCopied reports whether another replica may be in the middle of copying a log. A replica of
-// release 0.3 ignores copyPauseMax.
+// mayBeCopied reports whether another replica may be in the middle of copying a log.
 func (c *compactor) mayBeCopied(l *Log) bool {
 	l.compaction.copiedAt = cmp.Or(l.compaction.copiedAt, c.mono) // a copy may have begun before the log was opened
-	return l.replica != nil && (c.mono-l.compaction.copiedAt <= 2*copyPauseMax || !c.hasLevel(core.LevelJobs))
+	return l.replica != nil && c.mono-l.compaction.copiedAt <= 2*copyPauseMax
 }
 
 // passDone handles a finished pass and starts swapping in its outputs.

@@ -10,13 +10,12 @@ import (
 // onlyUploaded returns those of a log's compactable segments that tiering lets a pass rewrite. They
 // must be below the remote end. Otherwise a tombstone could be dropped before it reaches the bucket,
 // and a restore would bring back its key. A log that keeps its tombstones needs no such limit.
-func (l *Log) onlyUploaded(segments []compact.Segment, level func() core.Level) []compact.Segment {
+func (l *Log) onlyUploaded(segments []compact.Segment) []compact.Segment {
 	m := l.manifest()
-	tiered := l.options.Tiered && (level == nil || level() >= core.LevelTiering)
 	switch {
-	case !tiered && (m == nil || len(m.Entries) == 0):
+	case !l.options.Tiered && (m == nil || len(m.Entries) == 0):
 		return segments
-	case l.keepsTombstones() && (level == nil || level() >= core.LevelJobs): // earlier releases can't upload the result
+	case l.keepsTombstones():
 		return segments
 	case m == nil || m.Offloads:
 		return nil

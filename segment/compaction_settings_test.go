@@ -109,16 +109,7 @@ func TestMaxCompactionLagAndTombstoneRetention(t *testing.T) {
 }
 
 func TestCompactionDropsOffsetCommits(t *testing.T) {
-	testCompactionOfCommits(t, core.LevelSafeguards, true)
-}
-
-func TestCompactionKeepsOffsetCommitsUntilFinalized(t *testing.T) {
-	testCompactionOfCommits(t, core.LevelWindows, false)
-}
-
-func testCompactionOfCommits(t *testing.T, level core.Level, dropped bool) {
 	r, o := compactedFixture(t, LogOptions{})
-	r.store.ports.Level = func() core.Level { return level }
 	const commits, commitBytes = 4000, 1000
 	for i := range commits {
 		if i < commits/2 && i%10 == 0 { // the second half has only commits
@@ -133,8 +124,7 @@ func testCompactionOfCommits(t *testing.T, level core.Level, dropped bool) {
 		}
 	}
 	r.pass(10 * time.Minute)
-	if size := o.log.SizeBytes(); dropped && size > commits*commitBytes/10 ||
-		!dropped && size < commits*commitBytes {
+	if size := o.log.SizeBytes(); size > commits*commitBytes/10 {
 		t.Errorf("the log has %d bytes after %d bytes of commits", size, commits*commitBytes)
 	}
 	if last, _ := r.restart().keys(); len(last) != 10 || last["key-90"] != "1990" {

@@ -77,7 +77,7 @@ func (c *Copy) swap() {
 		c.fail(err)
 		return
 	}
-	if last, message := c.lastCopies(remote); len(last) > 0 && !c.quarantines && s.hasLevel(core.LevelIntegrity) {
+	if last, message := c.lastCopies(remote); len(last) > 0 && !c.quarantines {
 		c.markForQuarantine(last, message)
 		return
 	}

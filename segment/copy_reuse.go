@@ -43,7 +43,7 @@ type termEnd struct {
 // BeginRepair is like BeginCopy, for a log that is corrupt.
 func (s *Store) BeginRepair(l *Log) (*Copy, error) {
 	c, err := s.BeginCopy(l)
-	if err != nil || !s.repairsSegments() || len(l.segments) == 0 {
+	if err != nil || len(l.segments) == 0 {
 		return c, err
 	}
 	c.keeps, c.splices, c.numberFirst = true, l.options.Compact, l.nextSegment
@@ -58,15 +58,12 @@ func (s *Store) BeginRepair(l *Log) (*Copy, error) {
 	return c, nil
 }
 
-// repairsSegments reports whether every release that may open the data directory can finish a repair.
-func (s *environment) repairsSegments() bool { return s.hasLevel(core.LevelJobs) }
-
 // HasRoomForRepair reports whether the free disk space exceeds twice the size of the segments that a
 // repair is likely to fetch.
 func (s *Store) HasRoomForRepair(l *Log) bool {
 	var bytes int64
 	for i, g := range l.segments {
-		if !s.repairsSegments() || g.header.ReplacesNext != 0 && g.header.Bounds.Applied == 0 || !l.isIntact(i) {
+		if g.header.ReplacesNext != 0 && g.header.Bounds.Applied == 0 || !l.isIntact(i) {
 			bytes += g.bytes()
 		}
 	}

@@ -177,7 +177,7 @@ func (r *pieceRead) Done() {
 	case len(j.Frames) > 0:
 		r.piece.Frames, r.piece.Compacted, r.next = j.Frames, g.header.ReplacesNext != 0, j.Last+1
 		r.piece.AfterLoss = r.piece.Compacted && (r.skipped || j.AfterHole) && l.transactional()
-		if r.piece.Compacted && s.repairsSegments() {
+		if r.piece.Compacted {
 			r.piece.Bounds = r.bounds
 		}
 		r.finish()

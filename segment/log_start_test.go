@@ -59,7 +59,7 @@ func TestExpiredRecordsStayReadableAfterACrashUnlessTrimmed(t *testing.T) {
 	}
 }
 
-// The previous release must be able to open the log, so its frames and state files show retention as a trim.
+// Until a migration commits, the old release must be able to open the log, so its frames and state files show retention as a trim.
 func TestExpiryIsNotStoredBeforeItsFeatureLevel(t *testing.T) {
 	r, o := expiredFixture(t, core.LevelHandover-1)
 	o.wantReadableFrom(0)

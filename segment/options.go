@@ -190,7 +190,7 @@ type LogOptions struct {
 	// TombstoneNanos is how long a tombstone stays after it is compacted.
 	TombstoneNanos int64
 
-	// Tiered says that the log's records are uploaded to a bucket, from core.LevelTiering on. The owner
+	// Tiered says that the log's records are uploaded to a bucket. The owner
 	// must be a TieredOwner.
 	Tiered bool
 	// LocalRetentionNanos and LocalRetentionBytes bound the uploaded records that a tiered log keeps

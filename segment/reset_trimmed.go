@@ -16,7 +16,7 @@ const resetFreeBytesMin = 8 * format.FileHeaderBytes
 func (s *Store) resetTrimmed(l *Log) (started bool) {
 	r := l.replica
 	if r == nil || !s.full || !l.following || l.start < l.end || r.applied < l.index || l.pending.count > 0 ||
-		!l.MostlyBefore(l.start) || !s.repairsSegments() {
+		!l.MostlyBefore(l.start) {
 		return false
 	}
 	state := l.owner.Snapshot(nil)

@@ -19,7 +19,7 @@ func (s *Store) Trim(l *Log, before core.Offset) error {
 		return ErrStoreBusy
 	}
 	kind := format.ControlLogStart
-	if before > start && !l.options.Mirror && s.hasLevel(core.LevelProgress) {
+	if before > start && !l.options.Mirror {
 		kind = format.ControlTrim
 	}
 	return s.moveStart(l, trim{start: before, kind: kind})
@@ -57,6 +57,7 @@ func (s *Store) moveStart(l *Log, t trim) error {
 }
 
 // storesExpiry reports whether the feature level can store that retention, and not a trim, moved the log start.
+// That is false only during a migration, when retention may still shorten the metadata's log.
 func (s *environment) storesExpiry() bool { return s.hasLevel(core.LevelHandover) }
 
 // applyRetention applies the log's age and size limits.

@@ -53,7 +53,7 @@ func (m *Machine) balanceService() port.Service {
 // periodEnded is called with the shard's work after each period.
 func (b *balancer) periodEnded(work balance.Work) {
 	m := b.machine
-	if work.Busy() && b.enabled() && m.Options.Shards > 1 && m.HasLevel(core.LevelProgress) {
+	if work.Busy() && b.enabled() && m.Options.Shards > 1 && m.HasView() {
 		m.SendMessage(&mail.Message{Kind: mail.MessageShardBusy, From: m.Address(), To: b.address(balancingShard)})
 	}
 }

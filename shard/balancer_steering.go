@@ -128,9 +128,6 @@ func (m *Machine) findDisplaced(done func([]balance.Move)) (submitted bool) {
 
 // Run places the topics on an empty node, oldest first. Unlike a record of the moves, that works after a restart too.
 func (s *displacedSearch) Run() {
-	if s.view.Level() < core.LevelProgress {
-		return // no partition has left its shard
-	}
 	var topics []*core.Topic
 	s.view.TopicsAfter("", func(t *core.Topic) bool {
 		topics = append(topics, t)

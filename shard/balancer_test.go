@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -13,20 +12,15 @@ import (
 func TestShardsCompareTheirWorkOnlyIfTheNodeMayBalance(t *testing.T) {
 	for name, c := range map[string]struct {
 		setting        bool
-		level          core.Level
 		sendsPerSecond int
 		rounds         int
 	}{
-		"a busy node":     {true, core.LevelProgress, 100, 2},
-		"an idle node":    {true, core.LevelProgress, 20, 0},
-		"the setting off": {false, core.LevelProgress, 100, 0},
-		"an older level":  {true, core.LevelProgress - 1, 100, 0},
+		"a busy node":     {true, 100, 2},
+		"an idle node":    {true, 20, 0},
+		"the setting off": {false, 100, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := shardtest.New(t, 2, func(o *port.Options) { o.BalanceShards = c.setting })
-			if c.level < core.LevelProgress {
-				useLevel(t, n, c.level)
-			}
 			rounds, notifications := 0, 0
 			n.Intercept = func(m *mail.Message) bool {
 				switch m.Kind {

@@ -29,7 +29,7 @@ func (m *Machine) announceMemory() {
 	}
 	c.announceAt = m.Now + countInterval/2
 	m.yieldToPeers()
-	if m.HasLevel(core.LevelJobs) {
+	if m.HasView() {
 		body := binary.BigEndian.AppendUint64(make([]byte, 0, 16), uint64(node.Announced()))
 		m.SendMessage(&mail.Message{Kind: mail.MessageMemory, From: m.Address(),
 			Body: binary.BigEndian.AppendUint64(body, uint64(node.TakeWanted()))})

@@ -92,7 +92,7 @@ func (h metadataHost) ApplyCommand(command mail.Message) { h.machine.applyComman
 func (h metadataHost) Fail(err error)                    { h.machine.fatal = err }
 
 func (h metadataHost) Place(at metadata.Placement, state *cluster.Metadata) {
-	h.machine.place(Placement(at), state, h.machine.HasLevel(core.LevelProgress))
+	h.machine.place(Placement(at), state)
 }
 
 func (h metadataHost) GatherLagging(wait time.Duration, done func(mail.Lagging, bool)) {

@@ -96,7 +96,7 @@ func (v *mover) begin(msg *mail.Message) {
 	case r == nil:
 		code = proto.CodeUnknownTopic
 	case to == m.Options.Shard:
-	case int(msg.Number) >= m.Options.Shards || shards == nil || !m.HasLevel(core.LevelProgress):
+	case int(msg.Number) >= m.Options.Shards || shards == nil:
 		code = proto.CodeInvalidRequest
 	case !r.canMove() || shards.Reactors() < m.Options.Reactors || !shards.BeginMove():
 		code = proto.CodeOverloaded

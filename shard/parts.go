@@ -278,11 +278,8 @@ func activateTransactions(s *partitionState, flags uint16, base core.Offset) {
 }
 
 // checkTransactional checks a batch that names a transaction or has a transactional producer ID. It
-// sets b.Source, unless the batch is a plain one after all.
+// sets b.Source.
 func (s *partitionState) checkTransactional(r *mail.Request, batch proto.Batch, b *port.Batch) *proto.Error {
-	if !intent.InTransaction(&s.Partition, r) {
-		return nil
-	}
 	b.Source = port.FromTransaction
 	if err := intent.Validate(&s.Partition, r, batch, b); err != nil {
 		return err

@@ -57,17 +57,14 @@ func (m *Machine) hasReplica(at Placement) bool {
 }
 
 // place chooses the shard of a replica that is new to this node, along with those of the topic's other new replicas.
-// Unless it is free to choose, it takes the default shards. state is needed only in a cluster.
-func (m *Machine) place(at Placement, state *cluster.Metadata, free bool) {
+// state is needed only in a cluster.
+func (m *Machine) place(at Placement, state *cluster.Metadata) {
 	shards := m.Ports.Shards
 	isNew := func(id core.PartitionID) bool {
 		_, placed := shards.Lookup(id)
 		return !placed
 	}
 	if id := at.Topic.Partitions[at.Number].ID; shards == nil || !isNew(id) || !m.hasReplica(at) {
-		return
-	} else if !free {
-		shards.Set(id, core.ShardOf(id, m.Options.Shards))
 		return
 	}
 	var ids []core.PartitionID
@@ -82,7 +79,7 @@ func (m *Machine) place(at Placement, state *cluster.Metadata, free bool) {
 
 // PlaceAll fills the node's shard map at startup, before any shard opens its partitions.
 func (m *Machine) PlaceAll(state *cluster.Metadata, owners *segment.Owners) {
-	shards, free := m.Ports.Shards, state.FeatureLevel() >= core.LevelProgress
+	shards := m.Ports.Shards
 	for _, id := range slices.Sorted(maps.Keys(owners.Journaled)) {
 		if _, _, found := state.Partition(id); found != cluster.PartitionDeleted && id != core.MetadataPartition {
 			shards.Set(id, owners.Journaled[id])
@@ -90,14 +87,14 @@ func (m *Machine) PlaceAll(state *cluster.Metadata, owners *segment.Owners) {
 	}
 	ids := metadata.PartitionIDs(state)
 	for _, id := range ids {
-		if _, journaled := owners.Journaled[id]; free && !journaled {
+		if _, journaled := owners.Journaled[id]; !journaled {
 			if shard, required := owners.Required(id); required {
 				shards.Set(id, shard)
 			}
 		}
 	}
 	for _, id := range ids {
-		m.place(Placement(metadata.PlacementOf(state, id)), state, free)
+		m.place(Placement(metadata.PlacementOf(state, id)), state)
 	}
 }
 

@@ -24,15 +24,6 @@ func (r *localReplica) targetsComplete(target []core.NodeID) bool {
 	if !slices.ContainsFunc(a.Voters[:a.Voters.Count()], func(node core.NodeID) bool { return !a.Target.Has(node) }) {
 		return true
 	}
-	if !m.HasLevel(core.LevelIntegrity) {
-		// A replica reports the gaps in its copy while it still counts as copying.
-		added := slices.DeleteFunc(slices.Clone(target), a.Voters.Has)
-		if slices.ContainsFunc(added, r.awaitsRepair) {
-			r.reportWaitingMove(a.Leader, "unknown")
-			return false
-		}
-		return !slices.ContainsFunc(added, r.log.IsCopying)
-	}
 	check := r.log.CheckMove(target)
 	switch reports := &r.moveReports; {
 	case check.Holder != 0:

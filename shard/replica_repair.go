@@ -44,9 +44,6 @@ func (s *replicas) offerMissing() {
 		return
 	}
 	s.missingCheckAt = m.Now + interval
-	if !m.HasLevel(core.LevelJobs) {
-		return
-	}
 	for _, r := range s.bySlot {
 		if r == nil || r.log == nil || r.isAssignedLeader() || !r.applied.Tiered() {
 			continue
@@ -81,7 +78,7 @@ func (r *localReplica) awaitsWholeState() bool {
 }
 
 func (r *localReplica) transferIfCorrupt() {
-	if r.corrupt() && r.machine().HasLevel(core.LevelIntegrity) {
+	if r.corrupt() {
 		r.log.CompareLosses()
 	}
 	if r.serving.Unreadable || r.corrupt() {

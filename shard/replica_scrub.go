@@ -56,7 +56,7 @@ type ownScrub struct {
 // scrubFollowers asks the followers that are in sync to scrub their replicas. r is nil on a
 // standalone broker.
 func (r *localReplica) scrubFollowers() {
-	if r == nil || r.machine().Ports.Members.Load().Level() < core.LevelSafeguards {
+	if r == nil {
 		return
 	}
 	m, id := r.machine(), r.applied.ID

@@ -103,7 +103,7 @@ func (s *replicas) advanceTransfers() {
 // only with its proposal, and a redirected client can overtake that.
 func (r *localReplica) appendTransferNotice(notices map[mail.Address][]byte) map[mail.Address][]byte {
 	m := r.machine()
-	if r.transfer.to == r.assignment.Leader || !m.HasLevel(core.LevelRecovery) {
+	if r.transfer.to == r.assignment.Leader {
 		return notices
 	}
 	if notices == nil {

@@ -49,7 +49,7 @@ func (s *shuffler) schedule() {
 // Expire asks for the next move.
 func (s *shuffler) Expire() {
 	m, candidates := s.machine, s.candidates()
-	if len(candidates) == 0 || s.moving || !m.HasLevel(core.LevelProgress) {
+	if len(candidates) == 0 || s.moving || !m.HasView() {
 		return
 	}
 	random := int(m.Now / int64(time.Microsecond))

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -26,25 +25,11 @@ func TestStateFilesAreUnchanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	options := segment.Options{StateBytes: 1, FlushBytes: 1}
 
-	at := func(level core.Level) string {
-		n := shardtest.NewWithStore(t, options)
-		useLevel(t, n, level)
-		return writeStateFiles(t, n)
-	}
-	if got := at(core.LevelWindows); got != string(golden) {
-		t.Errorf("at the feature level of release 0.2, the state files differ from the golden file:\n%s",
-			got)
-	}
-
-	// At later levels, partitions have other IDs. That changes each file's checksum and the queue
+	// Release 0.2 wrote the golden file. Since 0.3, partitions have other IDs. That changes each file's checksum and the queue
 	// window's identity, which follows the window's length and lowest offset.
 	fromID := regexp.MustCompile(`(?m)[0-9a-f]{8}$|(0000001c00|0000003601|0000004201)[0-9a-f]{16}`)
 	want := fromID.ReplaceAllString(string(golden), "$1")
-	if got := at(core.LevelMirroring); fromID.ReplaceAllString(got, "$1") != want {
-		t.Errorf("at the feature level of release 0.3, the state files differ from the golden file:\n%s", got)
-	}
 
 	// The level of release 0.7 changes only the window, which is sparse and has the topic's partition count and
 	// the failure at offset 7, and the lengths that include it.
@@ -52,26 +37,21 @@ func TestStateFilesAreUnchanged(t *testing.T) {
 		"0000001c00"+"00080300010302000100010104010403776879",
 		"0000003601"+"0000000004"+"000000200000000000"+"0102"+"0701"+"008000200000002003776879"+"00"+"001801"+
 			"8899a6e5b733"+"00"+"01"+"070101").Replace(want)
-	if got := at(core.LevelHandover); fromID.ReplaceAllString(got, "$1") != want {
-		t.Errorf("at the feature level of release 0.7, the state files differ from the golden file:\n%s", got)
-	}
 
 	// The level of release 0.8 adds the empty filter to the window.
 	want = strings.NewReplacer("0000010c0002", "000001180002", "030000004b", "0300000057", "0000003601", "0000004201",
 		"001801"+"8899a6e5b7330001070101",
 		"009801"+"8899a6e5b7330001070101"+"01"+"00"+"ffffffffffffffff7f"+"00").Replace(want)
-	if got := at(core.LevelProgress); fromID.ReplaceAllString(got, "$1") != want {
-		t.Errorf("at the feature level of release 0.8, the state files differ from the golden file:\n%s", got)
-	}
 
-	// The newest level sets the flag which says that the group has had an SDK consumer.
+	// The level of release 0.9 sets the flag which says that the group has had an SDK consumer.
 	want = strings.Replace(want, "6d656d626572733a"+"0100", "6d656d626572733a"+"0180", 1)
 	// Each table of offsets gets version 2, and ends with the topic's partition count.
 	count := strings.Repeat("00", 16) + "080008" + "0000000000000001"
 	want = strings.NewReplacer("0000003d0002", "000000580002", "02000000310001", "020000004c0002", "6e6f7465", "6e6f7465"+count,
 		"000001180002", "000001330002", "020000004e0001", "02000000690002", "0300000057", count+"0300000057").Replace(want)
+	options := segment.Options{StateBytes: 1, FlushBytes: 1}
 	if got := writeStateFiles(t, shardtest.NewWithStore(t, options)); fromID.ReplaceAllString(got, "$1") != want {
-		t.Errorf("at the newest feature level, the state files differ from the golden file:\n%s", got)
+		t.Errorf("the state files differ from the golden file:\n%s", got)
 	}
 }
 
@@ -139,21 +119,6 @@ func writeStateFiles(t *testing.T, n *shardtest.Node) string {
 		return true
 	})
 	return got.String()
-}
-
-// useLevel puts a new node back to an earlier feature level.
-func useLevel(t *testing.T, n *shardtest.Node, level core.Level) {
-	old, state := cluster.NewMetadata(cluster.Options{}), n.Metadata().Metadata().State()
-	node := state.Nodes()[0]
-	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: level},
-		&cluster.NodeRegister{Node: node.ID, DirectoryID: node.DirectoryID}} {
-		if _, err := old.Apply(c); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := state.Restore(old.AppendSnapshot(nil)); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func readFile(t *testing.T, fs core.FS, path string, size int64) []byte {

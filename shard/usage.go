@@ -58,7 +58,7 @@ type usageReporter struct {
 // tick begins a report if one is due.
 func (u *usageReporter) tick() {
 	m := u.machine
-	if view := m.Ports.Members.Load(); m.Now >= u.dueAt && view.Level() >= core.LevelOperations && len(view.Brokers()) > 1 {
+	if view := m.Ports.Members.Load(); m.Now >= u.dueAt && len(view.Brokers()) > 1 {
 		u.dueAt = math.MaxInt64
 		u.Expire()
 	}

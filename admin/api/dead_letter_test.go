@@ -27,7 +27,7 @@ func TestDeadLettersAreListedAndDiscardedOneByOne(t *testing.T) {
 	u.expect(list+"?filter=state=gone", `422 .*waiting, replayed or discarded`)
 	u.replay(`POST /dead-letters/t.dead/replay {"execute":true}`, "2")
 	u.replay(`POST /dead-letters/t.dead/replay {"execute":true,"again":true,"filters":{"state":"discarded"}}`, "1")
-	u.expect("GET /dead-letters", `200 .*"waiting":0,"replayed":3,"maybe_replayed":0,"discarded":0`)
+	u.expect("GET /dead-letters", `200 .*"waiting":0,"replayed":3,"discarded":0`)
 }
 
 func TestALookupFollowsTheStateOfTheDeadLetter(t *testing.T) {

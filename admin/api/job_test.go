@@ -121,14 +121,14 @@ func TestReplayedDeadLettersAreCounted(t *testing.T) {
 	for _, job := range u.lease("g", "t", 3) {
 		u.expect(settling("g", job, "reject"), "204")
 	}
-	u.await("GET /dead-letters", `200 .*"records":3,"waiting":3,"replayed":0,"maybe_replayed":0`, fewerThanThree)
+	u.await("GET /dead-letters", `200 .*"records":3,"waiting":3,"replayed":0`, fewerThanThree)
 	u.replay(`POST /dead-letters/dead/replay {"execute":true,
 		"filters":{"topic":"t","group":"g","reason":"rejected","text":"no address"}}`, "2")
-	u.expect("GET /dead-letters", `200 .*"waiting":1,"replayed":2,"maybe_replayed":0`)
+	u.expect("GET /dead-letters", `200 .*"waiting":1,"replayed":2`)
 	u.expect("GET /dead-letters/dead",
 		`200 .*"letters":2,[^}]*"replayed":2}.*"letters":1,[^}]*"replayed":0}`)
 	u.replay(`POST /dead-letters/dead/replay {"execute":true}`, "1")
-	u.expect("GET /dead-letters", `200 .*"waiting":0,"replayed":3,"maybe_replayed":0`)
+	u.expect("GET /dead-letters", `200 .*"waiting":0,"replayed":3`)
 	u.expect("GET /dead-letters/dead", `200 .*"letters":1,[^}]*"replayed":1}`)
 	u.expect(`POST /topics/dead/trim {"before":"1","execute":true}`, "200")
 	u.expect("GET /dead-letters", `200 .*"records":2,"waiting":0,"replayed":2,`)
@@ -251,7 +251,7 @@ func TestAMessageReplayedOnItsOwnIsNotReplayedAgain(t *testing.T) {
 	for _, sent := range []string{"1", "0"} {
 		u.replay(replay+`{"filters":{"message":"0@1"},"execute":true}`, sent)
 	}
-	u.expect("GET /dead-letters", `200 .*"waiting":2,"replayed":1,"maybe_replayed":0`)
+	u.expect("GET /dead-letters", `200 .*"waiting":2,"replayed":1`)
 	u.expect(replay+`{}`, `200 .*"before":1,"records":2,"targets"`)
 	u.replay(replay+`{"execute":true}`, "2")
 	u.expect("GET /dead-letters", `200 .*"waiting":0,"replayed":3,`)

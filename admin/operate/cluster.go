@@ -166,9 +166,7 @@ func (c *ClusterState) Health() ClusterHealth {
 				n.ID, n.ID, c.Controller)
 		}
 	}
-	// A controller of release 0.2 does not move voters to a new rack, and its cluster was healthy.
-	spreads := len(h.Problems) == 0 && core.Level(c.Level) >= core.LevelSafeguards && !racks[""] &&
-		len(racks) >= 3 && staying == len(c.Nodes)
+	spreads := len(h.Problems) == 0 && !racks[""] && len(racks) >= 3 && staying == len(c.Nodes)
 	// Drained nodes cannot become voters.
 	if q := c.Quorum(); staying >= 3 && len(q.Voters) < min(q.Wanted, staying) {
 		problem("the metadata quorum has only %s so far; it should have %d",

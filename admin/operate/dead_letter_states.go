@@ -95,10 +95,9 @@ func (s *DeadLetterStates) read(ctx context.Context, c *pulsemq.Client, waitingO
 
 // ReplayCount counts the messages of a dead-letter topic by state.
 type ReplayCount struct {
-	Waiting       *int64 `json:"waiting,omitempty" doc:"The number of messages that are neither replayed nor discarded. Absent if the states cannot be read."`
-	Replayed      *int64 `json:"replayed,omitempty" doc:"The number of replayed messages."`
-	MaybeReplayed *int64 `json:"maybe_replayed,omitempty" deprecated:"true" doc:"Always 0."`
-	Discarded     *int64 `json:"discarded,omitempty" doc:"The number of discarded messages. The fields waiting, replayed and discarded add up to the total."`
+	Waiting   *int64 `json:"waiting,omitempty" doc:"The number of messages that are neither replayed nor discarded. Absent if the states cannot be read."`
+	Replayed  *int64 `json:"replayed,omitempty" doc:"The number of replayed messages."`
+	Discarded *int64 `json:"discarded,omitempty" doc:"The number of discarded messages. The fields waiting, replayed and discarded add up to the total."`
 }
 
 // CountReplayed returns a count for each topic, even on error. The error explains why a count is
@@ -112,7 +111,7 @@ func CountReplayed(ctx context.Context, a *pulsemq.Admin, topics []*DeadLetterTo
 		waiting, replayed := countState(states, pulsemq.DeadLetterWaiting), countState(states, pulsemq.DeadLetterReplayed)
 		discarded := countState(states, pulsemq.DeadLetterDiscarded)
 		d.Records = waiting + replayed + discarded
-		return ReplayCount{&waiting, &replayed, new(int64), &discarded}, nil
+		return ReplayCount{&waiting, &replayed, &discarded}, nil
 	})
 	return counts, cmp.Or(errs...)
 }

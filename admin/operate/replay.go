@@ -63,7 +63,6 @@ type Replayed struct {
 	Foreign  int64          `json:"foreign"`  // records that are not dead-lettered messages
 	Executed bool           `json:"executed"`
 
-	Singles   int64 `json:"singles,omitempty" deprecated:"true" doc:"Never set. The field before includes these messages."`
 	Repeats   int64 `json:"repeats,omitempty" doc:"With again, how many of these messages were already replayed. Their jobs run again."`
 	Discarded int64 `json:"discarded,omitempty" doc:"Messages skipped because they were discarded."`
 	Blocked   int64 `json:"blocked,omitempty" doc:"Messages that stay waiting because their topic or queue group cannot take them. The replay sends the others, and then fails."`

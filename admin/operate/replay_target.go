@@ -217,23 +217,11 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 		}
 		if r.options.To == "" {
 			to.foreign = SettingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
-			to.allGroups = r.options.AllGroups || !hasSafeguards(&d)
+			to.allGroups = r.options.AllGroups
 		}
 	}
 	r.destinations[topic] = to
 	return to, nil
-}
-
-// hasSafeguards reports whether a topic's cluster is at core.LevelSafeguards or higher. Below it,
-// retention.unfinished is unknown or defaults to delete. Asking the cluster for its level would
-// need a permission that the owner of a queue may lack.
-func hasSafeguards(d *pulsemq.TopicDescription) bool {
-	for _, c := range d.Config {
-		if c.Key == proto.TopicConfigRetentionUnfinished {
-			return c.Value == "keep" || c.Source == pulsemq.ConfigSourceTopic
-		}
-	}
-	return false
 }
 
 // summarize lists the topics that got messages and those that were rejected. In a dry run, it also

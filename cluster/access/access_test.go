@@ -99,7 +99,7 @@ func TestPatternsStayWithinTheirGrant(t *testing.T) {
 	p, allowed := permissions("consume on topic:a*"), 0
 	var extend func(pattern string, more int)
 	extend = func(pattern string, more int) {
-		if p.OnPattern(pattern).Has(proto.RightConsume) {
+		if coversPattern(p, pattern) {
 			allowed++
 			re := regexp.MustCompile("^(?:" + pattern + ")$")
 			for _, name := range []string{"b", "A", "ba", "bb", "Ab"} {

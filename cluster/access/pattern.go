@@ -4,7 +4,6 @@ import (
 	"regexp/syntax"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 )
 
 // These limit the work of extracting literal prefixes from one regular expression. When a limit is
@@ -14,17 +13,6 @@ const (
 	alternativesMax = 512 // the most prefixes that one alternation can have
 	prefixBytesMax  = 255
 )
-
-// OnPattern returns the permissions that apply to every topic whose whole name can match a regular
-// expression. It checks the literal text at the start of each alternative, so it may return too few
-// permissions but never too many.
-func (p *Permissions) OnPattern(pattern string) PermissionSet {
-	permissions := ^p.anywhere(proto.ResourceTopic).denied
-	for _, prefix := range PatternPrefixes(pattern) {
-		permissions &= p.covering(proto.ResourceTopic, selector{prefix, true}).allowed
-	}
-	return permissions
-}
 
 // PatternPrefixes returns one or more strings such that every topic that matches a regular expression starts
 // with one of them.

@@ -2,11 +2,19 @@ package access
 
 import (
 	"regexp/syntax"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
+
+// coversPattern reports whether the permissions allow reading all topics with the pattern's prefixes.
+func coversPattern(p *Permissions, pattern string) bool {
+	return !slices.ContainsFunc(PatternPrefixes(pattern), func(prefix string) bool {
+		return !p.covering(proto.ResourceTopic, selector{prefix, true}).allowed.Has(proto.RightConsume)
+	})
+}
 
 func TestEachAlternativeOfAPatternNeedsAGrant(t *testing.T) {
 	p := permissions("consume on topic:orders.*", "consume on topic:a.*", "consume on topic:b.*")
@@ -29,7 +37,7 @@ func TestEachAlternativeOfAPatternNeedsAGrant(t *testing.T) {
 		`[^\x00-\x{10FFFF}]|.*`:   false,
 		`(?:orders\.xxxx){0,999}`: false,
 	} {
-		if got := p.OnPattern(pattern).Has(proto.RightConsume); got != want {
+		if got := coversPattern(p, pattern); got != want {
 			t.Errorf("%.60s: allowed is %v, want %v", pattern, got, want)
 		}
 	}

@@ -758,11 +758,6 @@ components:
           description: The number of discarded messages. The fields waiting, replayed and discarded add up to the total.
           format: int64
           type: integer
-        maybe_replayed:
-          deprecated: true
-          description: Always 0.
-          format: int64
-          type: integer
         records:
           format: int64
           type: integer
@@ -3375,11 +3370,6 @@ components:
           type: array
         repeats:
           description: With again, how many of these messages were already replayed. Their jobs run again.
-          format: int64
-          type: integer
-        singles:
-          deprecated: true
-          description: Never set. The field before includes these messages.
           format: int64
           type: integer
         targets:

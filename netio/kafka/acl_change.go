@@ -30,9 +30,7 @@ func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
 	}
 	acls, denyRejected := make([]access.ACL, len(m.Creations)), false
 	for i := range acls {
-		if acls[i], rejected[i] = storedACL(&m.Creations[i]); rejected[i] == nil && !s.storesACLs() {
-			_, rejected[i] = targetOf(&acls[i])
-		}
+		acls[i], rejected[i] = storedACL(&m.Creations[i])
 		denyRejected = denyRejected || acls[i].Deny && rejected[i] != nil
 	}
 	var edit aclEdit
@@ -43,10 +41,6 @@ func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
 		if rejected[i] == nil {
 			edit.add(&acls[i])
 		}
-	}
-	if !s.storesACLs() {
-		s.createGrants(acls, rejected, respond)
-		return
 	}
 	s.changeACLs(proto.AccessOpAddACL, append(edit.denies, edit.allows...), func(failed []*access.ACL, e *proto.Error) {
 		errs := errorsByACL(failed, e)
@@ -62,7 +56,7 @@ func (s *session) deleteACLs(m *kmsg.DeleteACLsRequest) {
 	results := make([]kmsg.DeleteACLsResponseResult, len(m.Filters))
 	var edit aclEdit
 	var stored []*access.ACL // for each match; nil for a grant
-	revocations := newGrantEdit(proto.AccessOpRevoke)
+	revocations := newGrantEdit()
 	for i := range m.Filters {
 		f, result := (*aclFilter)(&m.Filters[i]), &results[i]
 		e, count := cmp.Or(denied, f.check()), 0
@@ -90,9 +84,7 @@ func (s *session) deleteACLs(m *kmsg.DeleteACLsRequest) {
 					PermissionType: a.PermissionType})
 		})
 	}
-	if s.storesACLs() {
-		revocations.keepRestOfManage()
-	}
+	revocations.keepRestOfManage()
 	s.applyEdit(&revocations.edit, func(notRevoked map[string]*proto.Error) {
 		respond := func(failed []*access.ACL, e *proto.Error) {
 			errs := errorsByACL(failed, e)

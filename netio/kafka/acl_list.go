@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -37,9 +36,6 @@ func (s *session) allowListing() *proto.Error {
 	return s.allowAccess(access.ListACLs)
 }
 
-// storesACLs reports whether new ACLs are stored as given. Otherwise, they are translated to grants.
-func (s *session) storesACLs() bool { return s.reactor.View().Level() >= core.LevelOperations }
-
 // aclMatch is an ACL that is stored, or stands for grants, or both.
 type aclMatch struct {
 	acl
@@ -63,7 +59,6 @@ func (s *session) matchingACLs(f *aclFilter, visit func(aclMatch)) {
 		}
 		eachACL(e, func(t aclTarget, operation kmsg.ACLOperation, granted []proto.Right, implied bool) {
 			a := t.acl(operation)
-			implied = implied && s.storesACLs()
 			switch m := (aclMatch{acl: kafkaACL(&a), target: t, granted: granted}); {
 			case !f.matches(&m.acl):
 			case policy.HasACL(a):

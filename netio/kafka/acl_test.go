@@ -10,7 +10,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/cluster/access/accesstest"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	passwords "github.com/pulsemq/pulsemq/proto/sasl"
@@ -126,24 +125,17 @@ func (b *bench) accessChanges() string {
 	return strings.Join(texts, "; ")
 }
 
-func TestCreateACLsAtEachFeatureLevel(t *testing.T) {
+func TestARejectedDenyAlsoRejectsTheAllows(t *testing.T) {
 	const allow = "allow User:a write on topic:t*"
 	for _, c := range []struct {
-		level        core.Level
 		second, want string
 		errors       int
 	}{
-		{core.LevelOperations, "deny User:a write on topic:t1", "add_acl deny User:a write on topic:t1; add_acl " + allow, 0},
-		{core.LevelOperations, "deny a write on topic:t1", "", 2},
-		{core.LevelOperations, "deny User:* all on cluster", "", 2}, // locks out the administrator
-		{core.LevelJobs, "deny User:a write on topic:t1", "", 2},
-		{core.LevelJobs, "allow User:a create on topic:t*", "grant produce on topic:t*", 0},
-		{core.LevelJobs, "allow User:a delete on topic:t*", "grant produce on topic:t*", 1},
-		{core.LevelJobs, "allow User:* read on topic:t", "grant produce on topic:t*", 1},
-		{core.LevelJobs, "allow User:a read on topic:t from 10.0.0.1", "grant produce on topic:t*", 1},
+		{"deny User:a write on topic:t1", "add_acl deny User:a write on topic:t1; add_acl " + allow, 0},
+		{"deny a write on topic:t1", "", 2},
+		{"deny User:* all on cluster", "", 2}, // locks out the administrator
 	} {
 		b, errors := newAdminBench(t, access.Entry{Name: "user:a"}), 0
-		b.view.level = c.level
 		for _, r := range ask(b, createRequest(allow, c.second), &kmsg.CreateACLsResponse{}).Results {
 			if r.ErrorCode != 0 {
 				errors++

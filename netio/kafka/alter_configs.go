@@ -130,7 +130,7 @@ func (s *session) translateChanges(topic *core.Topic, changes []configChange,
 			}
 			continue
 		}
-		entries, e := storedSettings(c.Name, value, s.replicasOf(topic), s.reactor.View().Level())
+		entries, e := storedSettings(c.Name, value, s.replicasOf(topic))
 		if e != nil {
 			return e
 		}

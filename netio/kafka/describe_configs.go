@@ -46,10 +46,6 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 			show(configs, e)
 			return
 		}
-		if e := s.checkOldMirror(requested.ConfigNames); e != nil {
-			show(nil, e)
-			return
-		}
 		group := &mail.ShareGroup{Group: requested.ResourceName, Settings: shareUnchanged}
 		p.shareGroup(access.DescribeConfigs, group, func(_ *mail.Response, e *proto.Error) {
 			if e == nil || e == errNoGroupsYet {

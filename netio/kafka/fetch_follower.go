@@ -55,11 +55,10 @@ func (r *redirects) expire(now int64) {
 }
 
 // decodeRack reads the client's rack, which follows the topics in the request. It ignores a rack that no
-// node is in, and any rack if follower fetching is off. It also ignores it while the cluster may have nodes
-// on release 0.2, because their followers do not serve Kafka clients.
+// node is in, and any rack if follower fetching is off.
 func (f *fetch) decodeRack() {
 	r := f.session.reactor
-	if f.header.version < 11 || !r.settings.FollowerFetching || r.View().Level() < core.LevelSafeguards {
+	if f.header.version < 11 || !r.settings.FollowerFetching {
 		return
 	}
 	rack, brokers := f.in.text(f.header.flexible, fieldsBytesMax), r.View().Brokers()

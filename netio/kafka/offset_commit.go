@@ -57,12 +57,9 @@ func (w *offsetWrites) addChecked(topic authorizedTopic, p *kmsg.OffsetCommitReq
 
 // storedOffset encodes a committed offset. Kafka returns negative commits unchanged, and kafkajs uses -2 for
 // earliest and -1 for latest. They are stored one lower, because a stored -1 means that there is no offset.
-func (s *session) storedOffset(committed int64) int64 {
-	switch {
-	case committed >= 0:
+func storedOffset(committed int64) int64 {
+	if committed >= 0 {
 		return committed
-	case s.reactor.View().Level() < core.LevelProgress:
-		return -1
 	}
 	return max(committed, math.MinInt64+1) - 1
 }
@@ -113,7 +110,7 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
-			p.Offset = s.storedOffset(p.Offset)
+			p.Offset = storedOffset(p.Offset)
 			w.addChecked(topic, &p, &results[i].ErrorCode)
 		}
 		response.Topics = append(response.Topics,

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
@@ -17,15 +16,12 @@ func TestCommitWithoutAnyPermissionBlamesTheGroup(t *testing.T) {
 	}
 }
 
-func TestNegativeCommitsNeedTheirFeatureLevel(t *testing.T) {
-	for level, want := range map[core.Level]int64{core.LevelHandover: -1, core.LevelProgress: -3} {
-		b, stored := newTransactionBench(t), int64(0)
-		b.view.level = level
-		b.groups = func(o *mail.GroupOffsets) { stored = o.Offsets[0].Offset }
-		ask(b, &kmsg.OffsetCommitRequest{Version: 7, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{
-			{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: -2}}}}}, kmsg.NewPtrOffsetCommitResponse())
-		if stored != want {
-			t.Errorf("%v: a commit of -2 is stored as %d, want %d", level, stored, want)
-		}
+func TestNegativeCommitsAreStoredOneLower(t *testing.T) {
+	b, stored := newTransactionBench(t), int64(0)
+	b.groups = func(o *mail.GroupOffsets) { stored = o.Offsets[0].Offset }
+	ask(b, &kmsg.OffsetCommitRequest{Version: 7, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: -2}}}}}, kmsg.NewPtrOffsetCommitResponse())
+	if stored != -3 {
+		t.Errorf("a commit of -2 is stored as %d, want -3", stored)
 	}
 }

@@ -28,10 +28,8 @@ const (
 var (
 	invalidQuota = proto.CodeInvalidRequest.Errorf
 
-	errQuotaEntity = invalidQuota("quotas for client IDs and IP addresses are not supported: set the quota on one user, or on the default user")
-	errQuotaTwice  = invalidQuota("the request changes the same quota twice")
-	errQuotaLevel  = invalidQuota("changing quotas with Kafka's tools needs feature level %d: run pulsectl upgrade finalize first, or use pulsectl quota set",
-		core.LevelOperations)
+	errQuotaEntity    = invalidQuota("quotas for client IDs and IP addresses are not supported: set the quota on one user, or on the default user")
+	errQuotaTwice     = invalidQuota("the request changes the same quota twice")
 	errQuotaAnonymous = invalidQuota("quotas apply only to authenticated clients: enable authentication, and connect as an administrator")
 )
 
@@ -125,8 +123,6 @@ func (s *session) allowQuotaChange() *proto.Error {
 		return errQuotaAnonymous
 	case s.conn.Allow(proto.ResourceCluster, "", access.AlterQuotas) != nil:
 		return errClusterNotAllowed
-	case s.reactor.View().Level() < core.LevelOperations:
-		return errQuotaLevel
 	}
 	return nil
 }

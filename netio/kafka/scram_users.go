@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -122,10 +121,6 @@ func (u *userChange) removesAll(current []proto.AccessVerifier) bool {
 
 func (s *session) alterSCRAMUsers(m *kmsg.AlterUserSCRAMCredentialsRequest) {
 	denied, why := s.allowUsers(proto.RightSecure)
-	if denied == 0 && s.reactor.View().Level() < core.LevelSafeguards {
-		denied = int16(codeUnsupportedVersion)
-		why = new("changing SCRAM credentials needs feature level 5: run pulsectl upgrade finalize first")
-	}
 	var users []*userChange
 	byName, policy := make(map[string]*userChange), s.policy()
 	user := func(name string) *userChange {

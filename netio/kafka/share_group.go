@@ -129,9 +129,6 @@ func shareChanges(changes []configChange) (mail.ShareSettings, *proto.Error) {
 func (p *plan) alterGroupConfigs(group string, changes []configChange, validateOnly bool,
 	done resultFunc) {
 	settings, e := shareChanges(changes)
-	if p.session.reactor.View().Level() < core.LevelCluster {
-		e = proto.CodeInvalidRequest.Errorf("cannot change group settings until the upgrade from 0.1 is finalized: run pulsectl upgrade finalize")
-	}
 	if e = cmp.Or(p.session.allowGroup(group, access.AlterConfigs), e); e != nil || validateOnly {
 		done(nil, e)
 		return

@@ -66,7 +66,7 @@ func (h *shareSession) awaitsAcks(p *sharePart) bool {
 // AwaitsAcks implements netio.AckForwarder.
 func (s *session) AwaitsAcks() bool {
 	h, r := s.share, s.reactor
-	if h == nil || r.View().Level() < core.LevelHandover { // the shards forward no acks below that level
+	if h == nil {
 		return false
 	}
 	return slices.ContainsFunc(h.parts, func(p *sharePart) bool {

@@ -18,9 +18,6 @@ import (
 // settingsPerTopicMax bounds the settings that one request may give for a topic.
 const settingsPerTopicMax = 256
 
-// kafkaMessageBytesDefault is Kafka's default max.message.bytes, which is 12 bytes above ours.
-const kafkaMessageBytesDefault = "1048588"
-
 // numberMinimums has the lowest value that Kafka accepts for each of its numeric settings.
 var numberMinimums = map[string]int64{
 	"compression.gzip.level":              -1,
@@ -84,8 +81,7 @@ func invalidSetting(name, value, problem string) *proto.Error {
 }
 
 // storedSettings returns the entries that store one setting, given the topic's replica count.
-func storedSettings(name, value string, replicas int, level core.Level) ([]proto.TopicConfig,
-	*proto.Error) {
+func storedSettings(name, value string, replicas int) ([]proto.TopicConfig, *proto.Error) {
 	if strings.HasPrefix(name, core.KafkaSettingPrefix) {
 		return nil, proto.CodeInvalidConfig.Errorf("%s: unknown topic setting", core.Quote(name))
 	}
@@ -94,44 +90,18 @@ func storedSettings(name, value string, replicas int, level core.Level) ([]proto
 			return nil, e
 		}
 	}
-	if name == "remote.log.delete.on.disable" && level < core.LevelTiering {
-		return nil, nil // release 0.2 accepts any value
-	}
 	native, set, problem := nativeValue(name, value)
 	if problem != "" {
 		return nil, invalidSetting(name, value, problem)
 	}
 	var entries []proto.TopicConfig
-	current := level >= core.LevelSafeguards
-	if set && (level >= max(core.LevelSafeguards, core.TopicKeyLevel(name)) || !impliedAtLowerLevels(name, native)) {
+	if set {
 		entries = append(entries, proto.TopicConfig{Key: topicKey(name), Value: native})
 	}
-	if current && knownToKafka[name] && (!set || reportedValue(name, native) != value) {
+	if knownToKafka[name] && (!set || reportedValue(name, native) != value) {
 		entries = append(entries, proto.TopicConfig{Key: core.KafkaSettingPrefix + name, Value: value})
 	}
 	return entries, nil
-}
-
-// impliedAtLowerLevels reports whether a setting's value is close enough to PulseMQ's default
-// behavior to be accepted without being stored, as release 0.2 did. This matters until the cluster
-// reaches the feature level that can store the setting.
-func impliedAtLowerLevels(name, native string) bool {
-	switch name {
-	case "max.message.bytes":
-		return native == kafkaMessageBytesDefault
-	case "min.compaction.lag.ms":
-		return native == "0"
-	case "local.retention.ms", "local.retention.bytes", "remote.log.copy.disable":
-		return true // no topic is tiered yet
-	case "max.compaction.lag.ms":
-		return native == unlimited
-	case "remote.storage.enable":
-		return native == "false"
-	case "delete.retention.ms":
-		ms, err := strconv.ParseInt(native, 10, 64)
-		return err == nil && ms <= core.Day.Milliseconds()
-	}
-	return false
 }
 
 const unlimited = "unlimited"

@@ -15,7 +15,7 @@ const maxInt64 = "9223372036854775807"
 // topicWith returns a topic of three replicas with one setting from a Kafka client.
 func topicWith(t *testing.T, name, value string) *core.Topic {
 	t.Helper()
-	entries, e := storedSettings(name, value, 3, core.LevelNewest)
+	entries, e := storedSettings(name, value, 3)
 	if e != nil {
 		t.Fatalf("%s=%s: %v", name, value, e)
 	}
@@ -93,20 +93,18 @@ func TestRejectedSettingsAreNamed(t *testing.T) {
 		"compression.type=zip", "min.cleanable.dirty.ratio=2", "preallocate=maybe",
 		"kafka.min.insync.replicas=3"} {
 		name, value, _ := strings.Cut(setting, "=")
-		if _, e := storedSettings(name, value, 3, core.LevelNewest); e == nil ||
+		if _, e := storedSettings(name, value, 3); e == nil ||
 			!strings.Contains(e.Text, name) {
 			t.Errorf("%s: got %v, want an error that names the setting", setting, e)
 		}
 	}
 }
 
-// Release 0.2 accepted this, and test setups with a single broker rely on it.
+// Test setups with a single broker rely on this.
 func TestMinInSyncWithOneReplica(t *testing.T) {
-	for _, level := range []core.Level{core.LevelWindows, core.LevelNewest} {
-		for value, accepted := range map[string]bool{"1": true, "2": true, "0": false, "two": false} {
-			if _, e := storedSettings(minInSyncKey, value, 1, level); (e == nil) != accepted {
-				t.Errorf("%v, min.insync.replicas=%s: got %v, want accepted=%v", level, value, e, accepted)
-			}
+	for value, accepted := range map[string]bool{"1": true, "2": true, "0": false, "two": false} {
+		if _, e := storedSettings(minInSyncKey, value, 1); (e == nil) != accepted {
+			t.Errorf("min.insync.replicas=%s: got %v, want accepted=%v", value, e, accepted)
 		}
 	}
 }
@@ -133,23 +131,6 @@ func TestGivenValuesYieldToLaterChanges(t *testing.T) {
 	}
 	if got := *described(t, topicWith(t, minInSyncKey, "2"), 1, minInSyncKey).Value; got != "1" {
 		t.Errorf("min.insync.replicas is reported as %s for one replica", got)
-	}
-}
-
-// Release 0.2 accepted some Kafka settings without storing them. Until the upgrade is finalized,
-// those settings must still be accepted and not stored.
-func TestSettingsBeforeSafeguards(t *testing.T) {
-	for setting, want := range map[string]int{"max.message.bytes=1048588": 0,
-		"remote.storage.enable=false": 0, "local.retention.ms=-2": 0, "local.retention.bytes=1000": 0,
-		"remote.log.copy.disable=true": 0, "remote.log.delete.on.disable=true": 0, "remote.storage.enable=true": 1,
-		"min.compaction.lag.ms=0": 0, "max.compaction.lag.ms=" + maxInt64: 0,
-		"delete.retention.ms=86400000": 0, "compression.type=zstd": 0, "segment.ms=100": 1,
-		"delete.retention.ms=86400001": 1} {
-		name, value, _ := strings.Cut(setting, "=")
-		if entries, e := storedSettings(name, value, 1, core.LevelWindows); e != nil ||
-			len(entries) != want {
-			t.Errorf("%s: got %v, %v; want %d entries", setting, entries, e, want)
-		}
 	}
 }
 

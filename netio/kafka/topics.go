@@ -82,8 +82,7 @@ func (c *createTopicsParts) translate(requested *kmsg.CreateTopicsRequestTopic) 
 		if config.Value == nil {
 			continue // the default
 		}
-		entries, e := storedSettings(config.Name, *config.Value, factor,
-			c.session.reactor.View().Level())
+		entries, e := storedSettings(config.Name, *config.Value, factor)
 		if e != nil {
 			return nil, nil, e
 		}

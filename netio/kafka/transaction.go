@@ -27,10 +27,8 @@ var (
 		Text: "permission denied on the transactional ID; the broker's audit log names the missing permission"}
 )
 
-// allowTransaction checks that transactions are available, and that the client has a permission on
-// a valid transactional ID.
+// allowTransaction checks that the client has a permission on a valid transactional ID.
 func (s *session) allowTransaction(id string, permission proto.Right) *proto.Error {
-	disabled := s.reactor.CheckTransactionsEnabled()
 	switch problem := core.TransactionalIDProblem(id, core.TransactionalIDBytesMax); {
 	case problem != "":
 		return &proto.Error{Code: proto.CodeInvalidRequest, Text: problem}
@@ -38,8 +36,6 @@ func (s *session) allowTransaction(id string, permission proto.Right) *proto.Err
 		return proto.CodeInvalidRequest.Errorf(
 			"transactional ID %s starts with ~, which is reserved for PulseMQ's SDKs: choose another transactional.id",
 			core.Quote(id))
-	case disabled != nil:
-		return disabled
 	case s.conn.AllowTransaction(id, permission) != nil:
 		return errTransactionNotAllowed
 	}

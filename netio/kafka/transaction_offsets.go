@@ -29,7 +29,7 @@ func (s *session) txnOffsetCommit(m *kmsg.TxnOffsetCommitRequest) {
 				continue
 			}
 			w.addChecked(topic, &kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition,
-				Offset: s.storedOffset(p.Offset), LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata}, &results[i].ErrorCode)
+				Offset: storedOffset(p.Offset), LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata}, &results[i].ErrorCode)
 		}
 		response.Topics = append(response.Topics,
 			kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})

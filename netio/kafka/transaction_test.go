@@ -120,22 +120,6 @@ func TestInvalidTransactionalBatchesAreRejected(t *testing.T) {
 	}
 }
 
-// Releases 0.1 and 0.2 stored any producer ID that a client made up.
-func TestMadeUpProducerIDsWorkUntilTransactionsAreEnabled(t *testing.T) {
-	for _, size := range []int{1, 100_000} {
-		b, value := newTransactionBench(t), strings.Repeat("v", size)
-		b.view.level = core.LevelTransactions - 1
-		marked := produce(9, acksAll, transactionalBatch(t, value, testProducer, true), 0)
-		if got := codeOfRequest(b, marked); got != codeInvalidRecord || len(b.seen) > 0 {
-			t.Errorf("%d bytes with the transactional bit: got error %d, want INVALID_RECORD", size, got)
-		}
-		plain := produce(9, acksAll, transactionalBatch(t, value, testProducer, false), 0)
-		if got := codeOfRequest(b, plain); got != 0 || len(b.seen) != 1 || b.seen[0].Body != nil {
-			t.Errorf("%d bytes: got error %d and %d shard requests, want one plain batch", size, got, len(b.seen))
-		}
-	}
-}
-
 // transactionalRequest returns a producer's request for the ID "a".
 func transactionalRequest(a api, version int16) kmsg.Request {
 	m := map[api]kmsg.Request{
@@ -219,45 +203,12 @@ func TestTransactionErrorsDependOnTheVersion(t *testing.T) {
 	}
 }
 
-func TestTransactionsNeedTheirFeatureLevel(t *testing.T) {
+func TestApiVersionsHasTheTransactionVersion(t *testing.T) {
 	b := newTransactionBench(t)
 	versions := &kmsg.ApiVersionsRequest{Version: 3}
 	if got := ask(b, versions, &kmsg.ApiVersionsResponse{}); got.FinalizedFeaturesEpoch < 0 ||
 		len(got.FinalizedFeatures) != 1 || got.FinalizedFeatures[0].MaxVersionLevel != 2 {
 		t.Errorf("got the features %+v, want transaction.version 2", got.FinalizedFeatures)
-	}
-	b.view.level = core.LevelTransactions - 1
-	if got := ask(b, versions, &kmsg.ApiVersionsResponse{}); len(got.FinalizedFeatures) > 0 {
-		t.Errorf("got the features %+v before the upgrade was finalized", got.FinalizedFeatures)
-	}
-	found := ask(b, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: coordinatorTypeTransaction,
-		CoordinatorKey: "a"}, &kmsg.FindCoordinatorResponse{})
-	if code(found.ErrorCode) != codeClusterNotAllowed || !strings.Contains(textOf(found.ErrorMessage), "pulsectl upgrade finalize") {
-		t.Errorf("got error %d, %q; want a fatal error that names the command", found.ErrorCode, textOf(found.ErrorMessage))
-	}
-	for _, m := range []kmsg.Request{produceIn("a", 9, transactionalBatch(t, "v", testProducer, true)),
-		transactionalRequest(apiInitProducerID, 0), transactionalRequest(apiAddPartitionsToTxn, 0),
-		transactionalRequest(apiAddOffsetsToTxn, 0), transactionalRequest(apiTxnOffsetCommit, 0),
-		transactionalRequest(apiEndTxn, 0)} {
-		if got := codeOfRequest(b, m); got != codeUnsupportedVersion || len(b.seen) > 0 {
-			t.Errorf("%T: got error %d and %d shard requests, want UNSUPPORTED_VERSION and none", m, got, len(b.seen))
-		}
-	}
-}
-
-// A node that has lost contact with its cluster may have missed the end of the upgrade.
-func TestAnOutdatedFeatureLevelIsARetriableError(t *testing.T) {
-	b := newTransactionBench(t)
-	b.view.level = core.LevelTransactions - 1
-	b.views.SetStale("it cannot reach a controller")
-	if got := codeOfRequest(b, produceIn("a", 9, transactionalBatch(t, "v", testProducer, true))); got != codeNotLeader {
-		t.Errorf("Produce: got error %d, want NOT_LEADER_OR_FOLLOWER", got)
-	}
-	for _, a := range []api{apiInitProducerID, apiAddPartitionsToTxn, apiAddOffsetsToTxn, apiTxnOffsetCommit, apiEndTxn} {
-		m := transactionalRequest(a, 3)
-		if got := codeOfRequest(b, m); got != codeNotCoordinator {
-			t.Errorf("%T: got error %d, want NOT_COORDINATOR", m, got)
-		}
 	}
 }
 

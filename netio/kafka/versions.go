@@ -55,18 +55,15 @@ func (s *session) checkDestination(q *kmsg.ApiVersionsRequest) code {
 	return codeNone
 }
 
-// addFeatures tells clients that they may use a new epoch for every transaction (KIP-890), once
-// transactions are available.
+// addFeatures tells clients that they may use a new epoch for every transaction (KIP-890).
 func addFeatures(m *kmsg.ApiVersionsResponse, level core.Level) {
 	const name, version = "transaction.version", 2
 	// A minimum of 0, which Kafka reports, makes older Java clients reject the response.
 	m.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{
 		{Name: name, MinVersion: version, MaxVersion: version}}
-	if level >= core.LevelTransactions {
-		m.FinalizedFeaturesEpoch = int64(level) // clients use the features with the highest epoch
-		m.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{
-			{Name: name, MinVersionLevel: version, MaxVersionLevel: version}}
-	}
+	m.FinalizedFeaturesEpoch = int64(level) // clients use the features with the highest epoch
+	m.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{
+		{Name: name, MinVersionLevel: version, MaxVersionLevel: version}}
 }
 
 // writesExactTimes reports whether a client library is known to put the max timestamp of a batch's

@@ -2,7 +2,6 @@ package native
 
 import (
 	"crypto/rand"
-	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
@@ -38,17 +37,5 @@ func (s *session) describeAccess(id uint64, m *proto.DescribeAccessRequest) *pro
 		s.reactor.log.Warn("a backup of users omits the cluster's ACLs: use pulsectl of release 0.5 or later",
 			"remote", s.conn.Remote())
 	}
-	if !m.WithVerifiers && s.predatesTransactions {
-		hideTransactionGrants(response.Principals)
-	}
 	return s.respond(id, response)
-}
-
-// hideTransactionGrants removes the grants on transactional IDs from a page. Release 0.2's pulsectl
-// rejects the whole page if it contains a resource type that it doesn't know.
-func hideTransactionGrants(page []access.Entry) {
-	for i := range page {
-		page[i].Grants = slices.DeleteFunc(slices.Clone(page[i].Grants), // the policy owns the original
-			func(g access.Grant) bool { return g.Resource == proto.ResourceTransaction })
-	}
 }

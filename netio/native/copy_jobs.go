@@ -8,18 +8,7 @@ import (
 
 // importJobs handles IMPORT_JOBS.
 func (s *session) importJobs(id uint64, m *proto.ImportJobsRequest) *proto.Error {
-	if e := s.checkImportLevel(); e != nil {
-		return e
-	}
 	return s.sendCopyJobs(id, m, m.Group, m.TopicID, m.Partition)
-}
-
-func (s *session) checkImportLevel() *proto.Error {
-	if s.reactor.View().Level() >= core.LevelOperations {
-		return nil
-	}
-	return proto.CodeUnsupportedVersion.Errorf("importing a queue's state needs feature %v: run pulsectl upgrade finalize",
-		core.LevelOperations)
 }
 
 // sendCopyJobs passes EXPORT_JOBS or IMPORT_JOBS to the owner of the partition.

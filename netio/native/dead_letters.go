@@ -1,8 +1,6 @@
 package native
 
 import (
-	"strings"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -10,9 +8,6 @@ import (
 
 // describeDeadLetters handles DESCRIBE_DEAD_LETTERS.
 func (s *session) describeDeadLetters(id uint64, m *proto.DescribeDeadLettersRequest) *proto.Error {
-	if e := s.checkOldBackup(m.TopicID); e != nil {
-		return e
-	}
 	return s.sendDeadLetters(id, s.scope(), m.TopicID, m.Partition, &mail.CommittedOffset{Message: m})
 }
 
@@ -20,10 +15,6 @@ func (s *session) describeDeadLetters(id uint64, m *proto.DescribeDeadLettersReq
 func (s *session) markDeadLetters(id uint64, m *proto.MarkDeadLettersRequest) *proto.Error {
 	view := s.reactor.View()
 	transaction, e := s.transactionOf(m.Transaction)
-	if view.Level() < core.LevelJobs {
-		e = proto.CodeInvalidRequest.Errorf("dead letters have states from feature level %d, but the level is %d: run pulsectl upgrade finalize",
-			core.LevelJobs, view.Level())
-	}
 	if e != nil {
 		return e
 	}
@@ -54,17 +45,7 @@ func (s *session) sendDeadLetters(id uint64, topics scope, topic [16]byte, numbe
 // replayOf returns the checks for a transaction's batch, in case it is a replay.
 func (s *session) replayOf(checks *proto.ReplayChecks) mail.Replay {
 	if checks == nil {
-		return mail.Replay{Force: checksOwnReplays(s.conn.Client.Name, s.conn.Client.Version)}
+		return mail.Replay{}
 	}
 	return mail.Replay{Marked: true, Force: checks.Force, KeysFrom: core.Offset(checks.KeysFrom), Groups: s.conn.Permissions()}
-}
-
-// checksOwnReplays reports whether a client that doesn't mark its replays is pulsectl or the HTTP API of release 0.6
-// or 0.7. They check a replay themselves, and can't tell the broker that it is forced. That API sends no version.
-func checksOwnReplays(name, version string) bool {
-	if name == "pulsectl" {
-		version = strings.TrimPrefix(version, "v") // make build and go install use the tag's name
-		return strings.HasPrefix(version, "0.6.") || strings.HasPrefix(version, "0.7.")
-	}
-	return name == core.APIClient || strings.HasPrefix(name, core.APIClientPrefix)
 }

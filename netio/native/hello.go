@@ -1,8 +1,6 @@
 package native
 
 import (
-	"slices"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -43,8 +41,6 @@ func (s *session) hello(id uint64, p []byte) {
 		s.conn.Client.Name, s.conn.Client.Version = m.ClientName, m.ClientVersion
 		s.conn.DetectProxy()
 		s.allowsStale = m.AllowStale
-		s.predatesTransactions = predates(&m, proto.CommandInitTransaction)
-		s.predatesArchives = predates(&m, proto.CommandExportJobs)
 		s.state = stateOpen
 	}
 	settings := &r.settings
@@ -70,12 +66,6 @@ func (s *session) hello(id uint64, p []byte) {
 		WindowBytes:    uint64(s.window.granted),
 		WindowRequests: uint32(settings.WindowRequests),
 	}))
-}
-
-// predates reports whether a client has listed its commands, and lacks the given one.
-func predates(m *proto.HelloRequest, command proto.Command) bool {
-	return len(m.Commands) > 0 &&
-		!slices.ContainsFunc(m.Commands, func(c proto.CommandRange) bool { return c.Command == command })
 }
 
 // supportedCommands lists every command with its versions.

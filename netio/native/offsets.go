@@ -26,7 +26,6 @@ func (s *session) commitOffset(id uint64, p []byte) *proto.Error {
 		return e
 	}
 	parts.scope = topics
-	parts.copiesNegative = parts.request.Seek && s.reactor.View().Level() >= core.LevelProgress
 	return s.gather(id, len(parts.request.Items), parts, func() {
 		parts.response.Items = make([]proto.CommitOffsetResult, len(parts.request.Items))
 	})
@@ -50,13 +49,11 @@ type commitParts struct {
 	transaction *mail.Transaction // or nil
 	request     proto.CommitOffsetRequest
 	response    proto.CommitOffsetResponse
-
-	copiesNegative bool // the request may copy the negative commits of Kafka clients
 }
 
 func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	item := &c.request.Items[i]
-	copiesNegative := c.copiesNegative && item.LastEpoch >= 0
+	copiesNegative := c.request.Seek && item.LastEpoch >= 0 // the negative commit of a Kafka client
 	switch {
 	case item.OwnerEpoch < 0:
 		return 0, proto.CodeInvalidRequest.Errorf("invalid owner_epoch %d: must be an epoch from an assignment or from FENCE_GROUP",

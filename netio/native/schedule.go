@@ -28,9 +28,6 @@ func (s *session) schedule(id uint64, m proto.Message) *proto.Error {
 	case *proto.ExportScheduledRequest:
 		topicID = m.TopicID
 	case *proto.ImportScheduledRequest:
-		if e := s.checkImportLevel(); e != nil {
-			return e
-		}
 		if m.Page != nil || len(m.Schedules) > 0 {
 			also = proto.RightProduce
 		}
@@ -69,9 +66,6 @@ func (s *session) checkScheduleTopic(target string) *proto.Error {
 	switch over := len(proto.ScheduleTopic(target)) - core.TopicNameBytesMax; {
 	case view.TopicByName(target) == nil || core.TopicReserved(target):
 		return s.reactor.UnlessStale(netio.UnknownTopicName(target))
-	case view.Level() < core.LevelQueues:
-		return proto.CodeUnsupportedVersion.Errorf("scheduled messages need feature %v: run pulsectl upgrade finalize",
-			core.LevelQueues)
 	case over > 0:
 		return proto.CodeInvalidName.Errorf("the topic name has %d characters, but a topic with scheduled messages can have at most %d",
 			len(target), len(target)-over)

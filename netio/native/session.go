@@ -45,12 +45,8 @@ type session struct {
 
 	allowsStale bool // asked in HELLO for listings that the controller has not confirmed
 
-	// predatesTransactions is set if the client listed its commands in HELLO, and INIT_TRANSACTION is not one.
-	predatesTransactions bool
-	// predatesArchives is the same for EXPORT_JOBS.
-	predatesArchives bool
-	opened           int64 // Reactor.Uptime
-	reported         int64 // Reactor.Uptime of the last progress report, or of a read that began a frame
+	opened   int64 // Reactor.Uptime
+	reported int64 // Reactor.Uptime of the last progress report, or of a read that began a frame
 
 	in       parser
 	inFlight pendingTable

@@ -125,9 +125,6 @@ func (s *session) allowTransaction(id string, permission proto.Right) *proto.Err
 
 // transactionalID returns the ID for a name that this connection's principal has chosen.
 func (s *session) transactionalID(name string) (string, *proto.Error) {
-	if e := s.reactor.CheckTransactionsEnabled(); e != nil {
-		return "", e
-	}
 	if problem := core.TransactionalIDProblem(name, core.TransactionNameBytesMax); problem != "" {
 		return "", proto.CodeInvalidName.Errorf("%s", problem)
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -103,33 +102,8 @@ func TestInvalidTransactionRequestsReachNoShard(t *testing.T) {
 	} {
 		wantError(t, b.ask(s, c, uint64(10+i), x.request), uint64(10+i), x.want)
 	}
-	b.view.level = core.LevelTransactions - 1
-	for _, m := range []proto.Message{&proto.InitTransactionRequest{Name: "name"},
-		transactionalProduce(t, ref), transactionalCommit(ref, false),
-		transactionalSettle(ref, proto.SettlementAck)} {
-		e := wantError(t, b.ask(s, c, 50, m), 50, proto.CodeUnsupportedVersion)
-		if !strings.Contains(e.Text, "upgrade finalize") {
-			t.Errorf("%v below the feature level: %v", m.Command(), e)
-		}
-	}
 	if seen := b.shards[0].seen; len(seen) > 0 {
 		t.Errorf("the shard got %+v", seen)
-	}
-}
-
-// A node that has lost contact with its cluster may have missed the end of the upgrade. After an error
-// that is not retriable, an SDK would report that the outcome of its commit is unknown.
-func TestAnOutdatedFeatureLevelIsARetriableError(t *testing.T) {
-	b := newBench(t, benchOptions{})
-	b.view.level = core.LevelTransactions - 1
-	b.views.SetStale("it cannot reach a controller")
-	s, c := b.connect()
-	ref := testTransaction()
-	for _, m := range []proto.Message{&proto.InitTransactionRequest{Name: "name"},
-		transactionalProduce(t, ref), transactionalCommit(ref, false),
-		transactionalSettle(ref, proto.SettlementAck),
-		&proto.EndTransactionRequest{Transaction: *ref, Commit: true}} {
-		wantError(t, b.ask(s, c, 2, m), 2, proto.CodeNotLeader)
 	}
 }
 
@@ -171,33 +145,5 @@ func TestOperatorsAbortIsLogged(t *testing.T) {
 	if got := log(); len(got) != 1 || got[0]["msg"] != "a transaction was aborted" ||
 		got[0]["transaction"] != "billing" {
 		t.Errorf("the log has %v, want only the abort of billing", got)
-	}
-}
-
-func TestHelloShowsWhetherAClientPredatesTransactions(t *testing.T) {
-	b := newBench(t, benchOptions{})
-	describe := proto.CommandRange{Command: proto.CommandDescribeAccess}
-	for _, x := range []struct {
-		commands []proto.CommandRange
-		want     bool
-	}{
-		{[]proto.CommandRange{describe}, true},
-		{[]proto.CommandRange{describe, {Command: proto.CommandInitTransaction}}, false},
-		{nil, false},
-	} {
-		s, c := b.open()
-		b.ask(s, c, 1, &proto.HelloRequest{Magic: proto.Magic, Commands: x.commands})
-		if s.predatesTransactions != x.want {
-			t.Errorf("with the commands %v, got %v", x.commands, s.predatesTransactions)
-		}
-	}
-}
-
-func TestHidingTransactionGrantsLeavesThePolicyUnchanged(t *testing.T) {
-	stored := []access.Grant{{Resource: proto.ResourceTransaction, Name: "billing"}, {Name: "orders"}}
-	page := []access.Entry{{Grants: stored}}
-	hideTransactionGrants(page)
-	if got := page[0].Grants; len(got) != 1 || got[0].Name != "orders" || stored[0].Name != "billing" {
-		t.Errorf("the page has %v, and the policy %v", got, stored)
 	}
 }

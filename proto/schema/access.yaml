@@ -25,7 +25,7 @@ access:
   - {command: ALTER_SCHEDULE, topic: manage, doc: 'Setting a schedule also needs `produce`.'}
   - {command: FETCH, topic: consume}
   - {command: SUBSCRIBE, topic: consume}
-  - {command: JOIN_GROUP, group: join, topic: consume, doc: 'A topic pattern matches only the topics that the caller may `consume`. Below feature level 10, the caller needs `consume` on a prefix that covers every match.'}
+  - {command: JOIN_GROUP, group: join, topic: consume, doc: 'A topic pattern matches only the topics that the caller may `consume`.'}
   - {command: HEARTBEAT, group: join}
   - {command: LEAVE_GROUP, group: join}
   - {command: COMMIT_OFFSET, group: join, topic: consume, managers: true}

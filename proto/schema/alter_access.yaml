@@ -23,13 +23,13 @@ enums:
       - {name: revoke, value: 7, doc: 'Removes the exact grant and equivalent ACLs.'}
       - {name: assign, value: 8, doc: 'Assigns a role.'}
       - {name: unassign, value: 9, doc: 'Unassigns a role.'}
-      - {name: set_quota, value: 10, doc: 'Replaces the quota, but keeps its transactional_ids if that field is 0, so that older clients don''t erase it. To set the default quota, use the principal name `default` (feature level 5). A quota on a role or group needs feature level 13.'}
-      - {name: set_verifier, value: 11, doc: 'Sets a user''s password for one SCRAM mechanism. If an old password is still valid because of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only `mechanism` set. Needs feature level 5.'}
-      - {name: set_transaction_quota, value: 12, doc: 'Sets only the quota''s transactional_ids. 0 removes that limit. Needs feature level 9.'}
-      - {name: add_acl, value: 13, doc: 'Stores an ACL if it does not exist. The change''s principal must be empty, because the ACL has its own. Needs feature level 10.'}
-      - {name: remove_acl, value: 14, doc: 'Removes the ACL that matches exactly, if there is one. The change''s principal must be empty. Needs feature level 10.'}
-      - {name: set_produce_quota, value: 15, doc: 'Sets only the quota''s produce_bytes. 0 removes that limit. Needs feature level 10.'}
-      - {name: set_fetch_quota, value: 16, doc: 'Sets only the quota''s fetch_bytes. 0 removes that limit. Needs feature level 10.'}
+      - {name: set_quota, value: 10, doc: 'Replaces the quota, but keeps its transactional_ids if that field is 0, so that older clients don''t erase it. To set the default quota, use the principal name `default`.'}
+      - {name: set_verifier, value: 11, doc: 'Sets a user''s password for one SCRAM mechanism. If an old password is still valid because of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only `mechanism` set.'}
+      - {name: set_transaction_quota, value: 12, doc: 'Sets only the quota''s transactional_ids. 0 removes that limit.'}
+      - {name: add_acl, value: 13, doc: 'Stores an ACL if it does not exist. The change''s principal must be empty, because the ACL has its own.'}
+      - {name: remove_acl, value: 14, doc: 'Removes the ACL that matches exactly, if there is one. The change''s principal must be empty.'}
+      - {name: set_produce_quota, value: 15, doc: 'Sets only the quota''s produce_bytes. 0 removes that limit.'}
+      - {name: set_fetch_quota, value: 16, doc: 'Sets only the quota''s fetch_bytes. 0 removes that limit.'}
   - name: resource
     type: u8
     doc: The type of resource that a permission applies to.
@@ -37,7 +37,7 @@ enums:
       - {name: topic, value: 0, doc: 'Topics.'}
       - {name: group, value: 1, doc: 'Consumer groups and queue groups.'}
       - {name: cluster, value: 2, doc: 'The cluster, which has no name.'}
-      - {name: transaction, value: 3, doc: 'Transactional IDs. Needs feature level 6.'}
+      - {name: transaction, value: 3, doc: 'Transactional IDs.'}
   - name: right
     type: u8
     doc: A permission.
@@ -134,7 +134,7 @@ structs:
     tagged:
       - {tag: 0, name: created_ms, type: u64, doc: 'Creation time in Unix milliseconds. Set by the broker.'}
       - {tag: 1, name: expires_ms, type: u64, doc: 'When a replaced password expires. Set by the broker.'}
-      - {tag: 2, name: verifiers, type: '[]access_verifier', doc: 'Verifiers that use a different mechanism, salt length or iteration count. Storing them needs feature level 5.'}
+      - {tag: 2, name: verifiers, type: '[]access_verifier', doc: 'Verifiers that use a different mechanism, salt length or iteration count.'}
   - name: access_verifier
     doc: The verifier of a password for one SCRAM mechanism.
     fields:
@@ -150,7 +150,7 @@ structs:
       - {name: fetch_bytes, type: u64, doc: 'Batch bytes consumed per second on each broker. At least 1,024.'}
       - {name: connections, type: u32, doc: 'Concurrent connections to each broker.'}
     tagged:
-      - {tag: 0, name: topics, type: u32, doc: 'Maximum number of topics that the principal can manage, across the cluster. Needs feature level 5.'}
-      - {tag: 1, name: partitions, type: u32, doc: 'Maximum total number of partitions in those topics. Needs feature level 5.'}
-      - {tag: 2, name: groups, type: u32, doc: 'Maximum number of groups that the principal can join or manage, across the cluster. Needs feature level 5.'}
-      - {tag: 3, name: transactional_ids, type: u32, doc: 'Maximum number of transactional IDs that the principal can have, across the cluster. Each of the 16 coordinators allows a sixteenth, rounded up. Needs feature level 9.'}
+      - {tag: 0, name: topics, type: u32, doc: 'Maximum number of topics that the principal can manage, across the cluster.'}
+      - {tag: 1, name: partitions, type: u32, doc: 'Maximum total number of partitions in those topics.'}
+      - {tag: 2, name: groups, type: u32, doc: 'Maximum number of groups that the principal can join or manage, across the cluster.'}
+      - {tag: 3, name: transactional_ids, type: u32, doc: 'Maximum number of transactional IDs that the principal can have, across the cluster. Each of the 16 coordinators allows a sixteenth, rounded up.'}

@@ -22,10 +22,10 @@ enums:
       - {name: set_factor, value: 7, doc: 'Set the replication factor of the given topic.'}
       - {name: finalize_level, value: 8, doc: 'Finalize a feature level. Releases that do not support that level can no longer start.'}
       - {name: abandon, value: 9, doc: 'Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority of a partition''s replicas. The response''s `moves` lists the partitions that may lose records.'}
-      - {name: start_maintenance, value: 10, doc: 'Move the leaders off node_id, but no replicas. Needs feature level 10.'}
+      - {name: start_maintenance, value: 10, doc: 'Move the leaders off node_id, but no replicas.'}
       - {name: end_maintenance, value: 11, doc: 'Let node_id lead again.'}
-      - {name: prefer_racks, value: 12, doc: 'Set the default of the topic setting leader.racks, then balance. Needs feature level 12.'}
-      - {name: unpin, value: 13, doc: 'Remove the pins of the given topic, then balance. Needs feature level 12.'}
+      - {name: prefer_racks, value: 12, doc: 'Set the default of the topic setting leader.racks, then balance.'}
+      - {name: unpin, value: 13, doc: 'Remove the pins of the given topic, then balance.'}
 request:
   doc: Describes the operation. Fields that the action does not use are zero or empty.
   fields:

@@ -7,7 +7,7 @@ doc: |-
   Changes the settings of a queue group: its limits, its circuit breaker, its retry policy, whether it orders by key,
   and whether it is paused. DESCRIBE_QUEUE_CONFIG lists the names of the settings. The changes are atomic and apply to every delivery that
   starts after the response. Settings belong to the group name, so they can be set before the group has members and they
-  survive its deletion. The broker enforces them without help from clients. Requires feature level 3.
+  survive its deletion. The broker enforces them without help from clients.
 
   A change that would skip, fail or reorder the group's jobs fails with UNCONFIRMED_DATA_LOSS, unless the request has
   `allow_data_loss`. That also applies to `validate_only`.

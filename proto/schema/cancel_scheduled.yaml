@@ -14,9 +14,9 @@ request:
     - {name: matches, type: '[]scheduled_match', doc: 'The keys and IDs to cancel.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
   tagged:
-    - {tag: 0, name: all, type: bool, doc: 'Cancel every scheduled message. Recurring schedules are not affected. `matches` must be empty. Needs feature level 5.'}
-    - {tag: 1, name: deliver, type: early_delivery, doc: 'Deliver one message now instead of at its due time. `matches` must be empty, so a broker before 0.4 returns INVALID_REQUEST.'}
-    - {tag: 2, name: one, type: early_delivery, doc: 'Cancel only this message. `matches` must be empty, so a broker before 0.10 returns INVALID_REQUEST. Needs feature level 10.'}
+    - {tag: 0, name: all, type: bool, doc: 'Cancel every scheduled message. Recurring schedules are not affected. `matches` must be empty.'}
+    - {tag: 1, name: deliver, type: early_delivery, doc: 'Deliver one message now instead of at its due time. `matches` must be empty.'}
+    - {tag: 2, name: one, type: early_delivery, doc: 'Cancel only this message. `matches` must be empty, so a broker before 0.10 returns INVALID_REQUEST.'}
 response:
   doc: Confirms that the cancellation is durable.
   fields: []
@@ -25,7 +25,7 @@ response:
     - {tag: 1, name: canceled, type: bool, doc: 'For `one`, true if this request canceled the message. False if it was already due, delivered or canceled.'}
 structs:
   - name: early_delivery
-    doc: The message to deliver now or to cancel. If several pending messages have its key or ID and its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be unique.
+    doc: The message to deliver now or to cancel. If several pending messages have its key or ID and its due time, the request fails with INVALID_REQUEST.
     fields:
       - {name: message, type: scheduled_match, doc: 'The message''s key or ID.'}
       - {name: due_ms, type: i64, doc: 'Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from affecting a newer message with the same key.'}

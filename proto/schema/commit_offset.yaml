@@ -37,7 +37,7 @@ structs:
       - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
       - {name: partition, type: u32, doc: 'The partition number.'}
       - {name: owner_epoch, type: i64, doc: 'The epoch from the member''s assignment, or from FENCE_GROUP for a seek. A normal commit needs the current owner''s epoch, and a seek needs a higher one. Any other epoch returns STALE_EPOCH.'}
-      - {name: offset, type: i64, doc: 'Offset of the next record to read. An offset below the log start offset or above the actual high watermark returns OFFSET_OUT_OF_RANGE. An offset inside an open transaction is valid. In a mirror topic, a consumer group''s seek with a last epoch may be below the log start offset. From release 0.9, a consumer group''s seek with a last_epoch of 0 or more can also copy the negative_commit of FETCH_OFFSETS.'}
+      - {name: offset, type: i64, doc: 'Offset of the next record to read. An offset below the log start offset or above the actual high watermark returns OFFSET_OUT_OF_RANGE. An offset inside an open transaction is valid. In a mirror topic, a consumer group''s seek with a last epoch may be below the log start offset. A consumer group''s seek with a last_epoch of 0 or more can also copy the negative_commit of FETCH_OFFSETS.'}
       - {name: last_epoch, type: i32, doc: 'Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here passes it to FETCH or SUBSCRIBE.'}
       - {name: metadata, type: string, doc: 'Any text of up to 1024 bytes. FETCH_OFFSETS returns it.'}
   - name: commit_offset_result

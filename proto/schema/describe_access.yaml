@@ -29,7 +29,7 @@ response:
     - {tag: 0, name: acls, type: '[]access_acl', doc: 'The ACLs on this page.'}
     - {tag: 1, name: only_own_acls, type: bool, doc: 'True if the caller may not list all ACLs, and gets only those that apply to it.'}
     - {tag: 2, name: caller_subject, type: string, doc: 'With with_acls: the distinguished name in the caller''s certificate.'}
-    - {tag: 3, name: review, type: access_review, doc: 'Present with for_review, from release 0.9.'}
+    - {tag: 3, name: review, type: access_review, doc: 'Present with for_review.'}
 structs:
   - name: access_review
     doc: What a client needs to check changes in advance.

@@ -23,7 +23,7 @@ response:
     - {name: discarded, type: u64, doc: 'Number of discarded messages in the partition.'}
     - {name: ranges, type: '[]dead_letter_range', doc: 'Up to 10,000 ranges of replayed or discarded messages, in offset order. All other messages are waiting.'}
     - {name: more, type: bool, doc: 'True if more ranges follow. Request them from the last range''s next_offset.'}
-    - {name: can_mark, type: bool, doc: 'True if the feature level allows MARK_DEAD_LETTERS.'}
+    - {name: can_mark, type: bool, doc: 'Always true. Clients of release 0.9 need it to use MARK_DEAD_LETTERS.'}
     - {name: replay_groups, type: '[]replay_group', doc: 'Up to 1,000 groups in which replays with a filter or a destination stored their progress before feature level 9. The ranges include only replays of all messages or of one message.'}
 enums:
   - name: dead_letter_state

@@ -20,7 +20,7 @@ response:
     - {name: empty_since_ms, type: i64, doc: 'When the group became empty, in Unix milliseconds, or -1 if it has members.'}
     - {name: members, type: '[]group_member', doc: 'The members, sorted by ID.'}
   tagged:
-    - {tag: 0, name: unused_topics, type: '[]topic_id', doc: 'The topics in `check_topics` that are known to have none of the group''s offsets or job states. A client that collects those can skip these topics while they are unavailable. Absent before release 0.7.'}
+    - {tag: 0, name: unused_topics, type: '[]topic_id', doc: 'The topics in `check_topics` that are known to have none of the group''s offsets or job states. A client that collects those can skip these topics while they are unavailable.'}
 structs:
   - name: group_member
     doc: A group member and its assignment.

@@ -19,7 +19,7 @@ response:
   fields:
     - {name: items, type: '[]queue_partition', doc: 'One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.'}
   tagged:
-    - {tag: 0, name: coverage, type: coverage, doc: 'If `all` is set, the partitions that the broker searched. Absent before release 0.4, and if it would exceed 256 KiB. To be sure of a partition without it, name the partition in `items`.'}
+    - {tag: 0, name: coverage, type: coverage, doc: 'If `all` is set, the partitions that the broker searched. Absent if it would exceed 256 KiB. To be sure of a partition without it, name the partition in `items`.'}
 structs:
   - name: queue_partition
     doc: The state of a queue group in one partition.
@@ -35,16 +35,16 @@ structs:
       - {name: delayed, type: u64, doc: 'Records waiting for a retry delay.'}
       - {name: dying, type: u64, doc: 'Records that are being dead-lettered.'}
       - {name: dead, type: u64, doc: 'Records that failed permanently (out of attempts, or rejected) while the topic had no dead-letter topic.'}
-      - {name: window_records, type: u64, doc: 'Number of records that are in flight or about to be. Below feature level 9, all records from the oldest unsettled one to high_offset.'}
+      - {name: window_records, type: u64, doc: 'Number of records that are in flight or about to be.'}
       - {name: window_records_max, type: u64, doc: 'The limit on window_records. At the limit, no new record is leased.'}
       - {name: blockers, type: '[]queue_blocker', doc: 'Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for records that are not dead.'}
     tagged:
-      - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Ranges of dead records, oldest first. Below feature level 9, only those that the group has moved past. The list is limited by the size of the response.'}
+      - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Ranges of dead records, oldest first. The list is limited by the size of the response.'}
       - {tag: 1, name: hold, type: queue_hold, doc: 'The reason that deliveries from this partition are held back.'}
       - {tag: 2, name: key_waiting, type: u64, doc: 'Records in the window that are waiting for an earlier record with the same key, or for the key''s rate limit.'}
       - {tag: 3, name: retrying, type: '[]queue_blocker', doc: 'Records that are waiting for a retry delay or snooze to end, in offset order. The list is limited by retrying_max and by the size of the response.'}
       - {tag: 4, name: ready, type: u64, doc: 'All records that are waiting for a worker or for their key, excluding the offset gaps that the broker has found. With priorities, it is an upper bound. Valid only if has_ready is set.'}
-      - {tag: 7, name: has_ready, type: bool, doc: 'True from release 0.4 on. It distinguishes a ready count of 0 from a missing one.'}
+      - {tag: 7, name: has_ready, type: bool, doc: 'Always true. Clients of release 0.9 need it to use the ready count.'}
       - {tag: 8, name: suspects, type: u64, doc: 'Unfinished records that may have crashed their workers. Each worker gets one of them at a time.'}
   - name: queue_place
     doc: A range of consecutive dead records. They do not block the queue and can still be read from their topic.

@@ -43,7 +43,7 @@ structs:
     tagged:
       - {tag: 0, name: storage, type: partition_storage, doc: 'The integrity of the stored records.'}
       - {tag: 1, name: actual_high_watermark, type: i64, doc: 'The high watermark including the records that wait for an open transaction. Absent if there are none.'}
-      - {tag: 2, name: shard, type: partition_shard, doc: 'The shard of the leader that has the partition. Absent on error, and from brokers before release 0.8.'}
+      - {tag: 2, name: shard, type: partition_shard, doc: 'The shard of the leader that has the partition. Absent on error.'}
   - name: partition_shard
     doc: The broker thread that serves a partition. It can change at any time, and clients don't need it to route requests.
     fields:
@@ -58,7 +58,7 @@ structs:
       - {name: damages_total, type: u32, doc: 'Number of known corrupt ranges. It can exceed the number listed.'}
       - {name: damages, type: '[]stored_damage', doc: 'The corrupt ranges, in ascending order.'}
     tagged:
-      - {tag: 0, name: followers, type: '[]follower_scrub', doc: 'The followers that finished the latest verification requested from this leader. Requires feature level 5.'}
+      - {tag: 0, name: followers, type: '[]follower_scrub', doc: 'The followers that finished the latest verification requested from this leader.'}
   - name: follower_scrub
     doc: The result of verifying a follower's replica.
     fields:

@@ -27,7 +27,7 @@ request:
     - {name: open_only, type: bool, doc: 'For a list, include only IDs in the states open, committing and aborting.'}
     - {name: page_max, type: u32, doc: 'Maximum IDs per page. 0 uses the broker''s default.'}
   tagged:
-    - {tag: 0, name: watch, type: producer_watch, doc: 'Starts or ends a watch instead of listing IDs. Brokers before release 0.4 ignore it.'}
+    - {tag: 0, name: watch, type: producer_watch, doc: 'Starts or ends a watch instead of listing IDs.'}
 response:
   doc: Carries the IDs.
   fields:

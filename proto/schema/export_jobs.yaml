@@ -17,7 +17,7 @@ request:
     - {name: from_offset, type: i64, doc: 'The previous page''s next_offset, or 0.'}
   tagged:
     - {tag: 0, name: archive, type: bool, doc: 'Return `archived` instead of `ranges`. from_offset and next_offset are then positions in the archive.'}
-    - {tag: 1, name: view, type: archive_view, doc: 'What to return of the archive. A broker before 0.6 always returns `archived`.'}
+    - {tag: 1, name: view, type: archive_view, doc: 'What to return of the archive.'}
 response:
   doc: One page of jobs.
   fields:

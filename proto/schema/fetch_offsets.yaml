@@ -18,7 +18,7 @@ response:
   fields:
     - {name: items, type: '[]fetch_offsets_result', doc: 'One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.'}
   tagged:
-    - {tag: 0, name: coverage, type: coverage, doc: 'If `all` is set, the partitions that the broker searched. Absent before release 0.4, and if it would exceed 256 KiB. To be sure of a partition without it, name the partition in `items`.'}
+    - {tag: 0, name: coverage, type: coverage, doc: 'If `all` is set, the partitions that the broker searched. Absent if it would exceed 256 KiB. To be sure of a partition without it, name the partition in `items`.'}
 structs:
   - name: fetch_offsets_item
     doc: One requested partition.
@@ -38,7 +38,7 @@ structs:
       - {name: committed_ms, type: i64, doc: 'The commit time in Unix milliseconds, or -1 if there is no commit.'}
       - {name: owner_epoch, type: i64, doc: 'The highest owner epoch so far, or -1 if there is none.'}
       - {name: log_start_offset, type: i64, doc: 'Offset of the oldest retained record, or -1 on error.'}
-      - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read, or -1 on error. If transactions have left an offset gap at the end of the partition, it excludes that gap, so a group that has read everything has no lag. If the committed offset is inside that gap or inside an open transaction, this field equals the committed offset. If the request does not take ownership, this field also counts the records that an open transaction blocks (since release 0.4), so that they show as lag.'}
+      - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read, or -1 on error. If transactions have left an offset gap at the end of the partition, it excludes that gap, so a group that has read everything has no lag. If the committed offset is inside that gap or inside an open transaction, this field equals the committed offset. If the request does not take ownership, this field also counts the records that an open transaction blocks, so that they show as lag.'}
     tagged:
-      - {tag: 0, name: gap_offsets, type: i64, doc: 'How many of the offsets between the committed offset and high_watermark are known to belong to aborted records or Kafka''s transaction markers. Subtract it from the lag. Absent before release 0.4, and if the request takes ownership.'}
-      - {tag: 1, name: negative_commit, type: i64, doc: 'The negative offset that a Kafka client has committed, or 0. The committed field is then -1. Absent before release 0.9.'}
+      - {tag: 0, name: gap_offsets, type: i64, doc: 'How many of the offsets between the committed offset and high_watermark are known to belong to aborted records or Kafka''s transaction markers. Subtract it from the lag. Absent if the request takes ownership.'}
+      - {tag: 1, name: negative_commit, type: i64, doc: 'The negative offset that a Kafka client has committed, or 0. The committed field is then -1.'}

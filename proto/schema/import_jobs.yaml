@@ -6,7 +6,7 @@ errors: [INVALID_NAME, UNKNOWN_TOPIC, INVALID_PARTITION, INVALID_REQUEST, UNKNOW
 doc: |-
   Gives a queue group's jobs the states that they have in another cluster. The topic must have the setting mirror=true, and
   the group must have started in the partition and have no workers. A finished job stays finished, so a request can be
-  repeated. Below feature level 10, the broker returns UNSUPPORTED_VERSION.
+  repeated.
 request:
   doc: Lists the changes.
   fields:

@@ -6,12 +6,11 @@ errors: [UNKNOWN_TOPIC, INVALID_REQUEST, STALE_EPOCH, NOT_LEADER, PARTITION_UNAV
 doc: |-
   Stores the results of another cluster's [EXPORT_SCHEDULED](export_scheduled.md). The topic must have the setting
   mirror=true, and must never have had scheduled messages of its own. Nothing is delivered until that setting is removed.
-  Below feature level 10, the broker returns UNSUPPORTED_VERSION.
 request:
   doc: Carries either a page of messages, or the other changes.
   fields:
-    - {name: topic_id, type: topic_id, doc: 'The ID of the schedule topic. If it is zero, the broker only checks the feature level.'}
-    - {name: source_id, type: topic_id, doc: 'The ID of the other cluster''s schedule topic. It must be the same in all requests. From feature level 14, the topic''s `mirror.source.id` can take its place until that cluster has a schedule topic.'}
+    - {name: topic_id, type: topic_id, doc: 'The ID of the schedule topic. If it is zero, the broker does nothing.'}
+    - {name: source_id, type: topic_id, doc: 'The ID of the other cluster''s schedule topic. It must be the same in all requests. The topic''s `mirror.source.id` can take its place until that cluster has a schedule topic.'}
     - {name: released, type: '[]scheduled_mark', doc: 'Removes the messages that the other cluster has delivered.'}
     - {name: canceled, type: '[]scheduled_position', doc: 'Removes up to 1,000 other messages.'}
     - {name: schedules, type: '[]recurring_schedule', doc: 'Replaces all recurring schedules, and keeps their next run times. They must be sorted by name.'}

@@ -4,7 +4,7 @@ version: 1
 answered: true
 errors: [INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
-  Gets a producer ID for running transactions, one at a time. It needs feature level 6. The client chooses a random
+  Gets a producer ID for running transactions, one at a time. The client chooses a random
   name, and sends the request to the name's coordinator: the leader of the partition of `__pulsemq.transactions` that
   the name hashes to as a key. Any broker creates that topic if it does not exist. The transactional ID that operators
   see is `~PRINCIPAL/NAME`.

@@ -29,7 +29,7 @@ request:
     - {name: client_name, type: string, doc: 'A display name, such as a host name. 0 to 255 bytes.'}
     - {name: session_timeout_ms, type: u32, doc: 'The member is removed after this long without contact. Values outside 500 to 1800000 return INVALID_TIMEOUT.'}
     - {name: rebalance_timeout_ms, type: u32, doc: 'The member is removed if it takes longer than this to give up revoked partitions. 0, or a value outside the broker''s range, returns INVALID_TIMEOUT.'}
-    - {name: topics, type: '[]string', doc: 'Up to 10,000 topics to read (100 before 0.5). A topic that does not exist yet is picked up when it is created.'}
+    - {name: topics, type: '[]string', doc: 'Up to 10,000 topics to read. A topic that does not exist yet is picked up when it is created.'}
     - {name: pattern, type: string, doc: 'An RE2 regular expression that must match the whole topic name, or empty. At most 255 bytes. Matching topics that are created later are picked up. The dead-letter topic of a matching topic is skipped unless it is in `topics`. So is that of a queue group, if it is this group''s or if the pattern also matches an ordinary topic.'}
 response:
   doc: Carries the member's epoch and assignment.

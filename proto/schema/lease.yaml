@@ -31,7 +31,7 @@ request:
     - {name: close, type: bool, doc: 'Close the subscription. Its leased records return to the queue, and each delivery counts as an attempt unless `release` is set. Requires `add` and `remove` to be empty.'}
   tagged:
     - {tag: 0, name: workers, type: u32, doc: 'How many records the member can process at once, or 0 if unspecified. Applies to the added partitions. Regardless of credit, each partition leases the member at most this many records that are on their final attempt. Such records therefore never wait in a prefetch buffer, where a crash would dead-letter them unprocessed.'}
-    - {tag: 1, name: release, type: bool, doc: 'With `close`, release the records that are still leased, including those in transit, so that their attempts do not count. Set it in a graceful shutdown, but only if every record that the application started is settled or still running. A 0.2 broker ignores it.'}
+    - {tag: 1, name: release, type: bool, doc: 'With `close`, release the records that are still leased, including those in transit, so that their attempts do not count. Set it in a graceful shutdown, but only if every record that the application started is settled or still running.'}
 response:
   doc: Lists the partitions that could not be added. All others were added.
   fields:
@@ -47,4 +47,4 @@ structs:
       - {name: owner_epoch, type: i64, doc: 'From the member''s assignment. Returns STALE_EPOCH if the group''s offset has since been reset.'}
       - {name: start_offset, type: i64, doc: 'The start offset, used only if the group has no position in this partition yet. In that case, -1 or an offset that is not in the log returns OFFSET_OUT_OF_RANGE.'}
     tagged:
-      - {tag: 0, name: received_end, type: i64, doc: 'One more than the highest offset that the worker has received from this partition under any member ID, and at least 1. 0 means unknown. After a restart or a leader change, the broker then doesn''t wait for jobs that reached no worker. The worker must not start a job that an earlier subscription delivers afterward. Ignored before release 0.9.'}
+      - {tag: 0, name: received_end, type: i64, doc: 'One more than the highest offset that the worker has received from this partition under any member ID, and at least 1. 0 means unknown. After a restart or a leader change, the broker then doesn''t wait for jobs that reached no worker. The worker must not start a job that an earlier subscription delivers afterward.'}

@@ -24,7 +24,7 @@ response:
     - {name: groups, type: '[]listed_group', doc: 'The groups.'}
     - {name: cursor, type: bytes, doc: 'The cursor for the next page, or empty on the last page.'}
   tagged:
-    - {tag: 0, name: coverage, type: coverage, doc: 'The partitions of `__groups` whose last group is on this page. Absent before release 0.4.'}
+    - {tag: 0, name: coverage, type: coverage, doc: 'The partitions of `__groups` whose last group is on this page.'}
 structs:
   - name: listed_group
     doc: A summary of a group.

@@ -4,7 +4,7 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_PARTITION, INVALID_REQUEST, OFFSET_OUT_OF_RANGE, GROUP_FULL, INVALID_PRODUCER_EPOCH, TRANSACTION_ABORTED, UNKNOWN_TRANSACTION, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Marks waiting messages in one partition of a dead-letter topic as replayed or discarded. It needs feature level 9. The
+  Marks waiting messages in one partition of a dead-letter topic as replayed or discarded. The
   client sends it to the partition's leader, which stores the states in the partition's log until retention deletes the
   messages.
 

@@ -46,7 +46,7 @@ response:
     - {name: topics, type: '[]metadata_topic', doc: 'The topics on this page. A requested topic that is unavailable has an error and no partitions.'}
     - {name: cursor, type: bytes, doc: 'The cursor for the next page, or empty on the last page.'}
   tagged:
-    - {tag: 0, name: failure_timeout_ms, type: u32, doc: 'How long a broker may be silent before the cluster replaces it as a leader (cluster.failure-timeout). Clients derive their own failover timing from the latest value. Absent on a standalone broker and in a cluster below feature level 14.'}
+    - {tag: 0, name: failure_timeout_ms, type: u32, doc: 'How long a broker may be silent before the cluster replaces it as a leader (cluster.failure-timeout). Only the SDKs of release 0.9 use it. Absent on a standalone broker.'}
     - {tag: 1, name: silent_nodes, type: '[]u32', doc: 'The nodes that have stopped responding to this node without closing their connections. It is present only in the response to a watch.'}
     - {tag: 2, name: same_leaders, type: bool, doc: 'True in the response to a watch if no leader has changed after `watch_epoch`, so the client need not read its topics again.'}
 structs:

@@ -5,7 +5,7 @@ answered: true
 errors: [UNKNOWN_TOPIC, INVALID_PARTITION, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE, CORRUPT_BATCH, BATCH_TOO_LARGE, INVALID_TIMESTAMP, UNSUPPORTED_COMPRESSION, OUT_OF_ORDER_SEQUENCE, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
   Appends a batch that was copied from another cluster, and preserves its offsets and timestamps. The topic must have
-  the setting mirror=true, which requires feature level 8. Such a topic rejects all other writes.
+  the setting mirror=true. Such a topic rejects all other writes.
 
   The batch is stored only if its base offset is the partition's log end offset. A batch that ends at or before the log
   end offset is a duplicate, and is acknowledged without being stored. Any other batch returns OUT_OF_ORDER_SEQUENCE.

@@ -41,7 +41,7 @@ request:
     - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored after TIMED_OUT.'}
   tagged:
     - {tag: 0, name: transaction, type: transaction_ref, doc: 'The transaction that the batch belongs to. The batch has the same producer ID and epoch, and acks must be 1.'}
-    - {tag: 1, name: replay, type: replay_checks, doc: 'Marks a batch in a transaction as a replay of dead letters. Brokers before 0.8 ignore it.'}
+    - {tag: 1, name: replay, type: replay_checks, doc: 'Marks a batch in a transaction as a replay of dead letters.'}
   bulk: {name: batch, doc: 'Exactly one record batch.'}
 response:
   doc: Reports where the batch was stored.

@@ -12,7 +12,7 @@ doc: |-
   A lease can be lost through a disconnect, a timeout or a broker restart. The member can still settle the record until
   the broker leases it again. Until then, `extend` also restores the lease if the member has a LEASE subscription to the
   partition. Without a subscription, it keeps other workers from leasing the record for the requested duration. It returns
-  LEASE_LOST instead if it has a fencing token, or if the broker is older than 0.4.
+  LEASE_LOST instead if it has a fencing token.
   To keep the records that it is processing after a reconnect, a member subscribes with a
   credit of 0, extends their leases, and only then grants credit.
 
@@ -34,7 +34,7 @@ enums:
       - {name: release, value: 4, doc: 'Return an unprocessed record. The attempt does not count. The record is available immediately, or is snoozed for delay_ms.'}
       - {name: discard, value: 5, doc: 'Remove a dead record, which is one that failed permanently in a topic without a dead-letter topic. No lease is needed. Records that are not dead are silently skipped.'}
       - {name: retry, value: 6, doc: 'End a record''s retry delay or snooze now. No lease is needed. Records that are not waiting are silently skipped.'}
-      - {name: requeue, value: 7, doc: 'Run a dead record again, with all of its attempts. No lease is needed. Records that are not dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns INVALID_REQUEST.'}
+      - {name: requeue, value: 7, doc: 'Run a dead record again, with all of its attempts. No lease is needed. Records that are not dead, or that failed below feature level 9, are silently skipped.'}
       - {name: decline, value: 8, doc: 'Like a release without a delay, for a record that the application never saw. The delivery does not count against rate limits either. Requires the feature "decline" in HELLO.'}
 request:
   doc: Carries the outcomes for one partition.
@@ -46,7 +46,7 @@ request:
     - {name: ranges, type: '[]settled_range', doc: '1 to 1024 outcomes in offset order. Ranges must not overlap.'}
   tagged:
     - {tag: 0, name: transaction, type: transaction_ref, doc: 'The records are held, and are acknowledged only if this transaction commits. If it aborts, they are retried. Every outcome must be `ack`.'}
-    - {tag: 1, name: deferrable, type: bool, doc: 'Nobody is waiting for the response, so the broker may hold acks for up to 5 ms to share the next write''s fsync. It still responds only when they are durable. Ignored in a transaction, for other outcomes, and before release 0.8.'}
+    - {tag: 1, name: deferrable, type: bool, doc: 'Nobody is waiting for the response, so the broker may hold acks for up to 5 ms to share the next write''s fsync. It still responds only when they are durable. Ignored in a transaction and for other outcomes.'}
 response:
   doc: Reports which outcomes took effect.
   fields:
@@ -59,10 +59,10 @@ structs:
       - {name: next_offset, type: i64, doc: 'The offset after the last record.'}
       - {name: attempt, type: u32, doc: 'The attempt number from LEASED, or 0 for discard, retry and requeue.'}
       - {name: outcome, type: settlement, doc: 'The outcome.'}
-      - {name: delay_ms, type: u32, doc: 'For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the queue''s backoff. For release, how long to snooze the record, with the same limit. A 0.2 broker cannot snooze and returns INVALID_REQUEST. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.'}
+      - {name: delay_ms, type: u32, doc: 'For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the queue''s backoff. For release, how long to snooze the record, with the same limit. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.'}
       - {name: reason, type: string, doc: 'For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes. To attach a stack trace, append a newline, `Stack trace:`, another newline and the trace.'}
     tagged:
-      - {tag: 0, name: fencing_token, type: u64, doc: 'For a member that passes jobs on to others. A released job can return to the same member with the same attempt, so the member numbers its deliveries in ascending order. An extend stores the token with the lease of the record at base_offset. An outcome with a lower token then gets LEASE_LOST. From feature level 9 on, such a lease is also written to disk, and lasts until its deadline even if the member disconnects or the leader changes. Ignored before release 0.4.'}
+      - {tag: 0, name: fencing_token, type: u64, doc: 'For a member that passes jobs on to others. A released job can return to the same member with the same attempt, so the member numbers its deliveries in ascending order. An extend stores the token with the lease of the record at base_offset. An outcome with a lower token then gets LEASE_LOST. Such a lease is also written to disk, and lasts until its deadline even if the member disconnects or the leader changes.'}
   - name: settled_result
     doc: The result for one range.
     fields:

@@ -14,8 +14,8 @@ structs:
       - {tag: 4, name: damage, type: damaged_range, doc: 'The unreadable offsets.'}
       - {tag: 5, name: limit, type: u64, doc: 'The limit that was exceeded, in the unit that the error''s description gives.'}
       - {tag: 6, name: versions, type: version_range, doc: 'The supported versions of the command.'}
-      - {tag: 7, name: credentials_invalid, type: bool, doc: 'AUTH failed, and only other credentials can work. Brokers before release 0.9 never set it.'}
-      - {tag: 8, name: principal_disabled, type: bool, doc: 'AUTH failed although the credentials are valid, because their principal is disabled. Brokers before release 0.9 never set it.'}
+      - {tag: 7, name: credentials_invalid, type: bool, doc: 'AUTH failed, and only other credentials can work.'}
+      - {tag: 8, name: principal_disabled, type: bool, doc: 'AUTH failed although the credentials are valid, because their principal is disabled.'}
   - name: leader_hint
     doc: The leader of a partition.
     fields:
@@ -121,7 +121,7 @@ structs:
       - {name: catch_up, type: catch_up, doc: 'The policy for missed runs: 0 latest, 1 all, 2 none.'}
       - {name: message, type: scheduled_message, doc: 'The message that the next run delivers. Headers that start with mq- are not allowed, except for mq-priority.'}
     tagged:
-      - {tag: 0, name: creator, type: string, doc: 'Identifies the client that last set the schedule. Runs are skipped while an ACL denies that client writing. Set by the broker from feature level 10, and sent only in exports and imports.'}
+      - {tag: 0, name: creator, type: string, doc: 'Identifies the client that last set the schedule. Runs are skipped while an ACL denies that client writing. Set by the broker, and sent only in exports and imports.'}
   - name: scheduled_position
     doc: A scheduled message's place in delivery order. The zero value is before all messages.
     fields:

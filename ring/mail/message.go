@@ -68,20 +68,19 @@ const (
 )
 
 // MessageScrubReplica asks a node to scrub its replica of the partition whose ID is in Body, as a
-// u64. It is answered when the scrub has finished. It needs core.LevelSafeguards.
+// u64. It is answered when the scrub has finished.
 const MessageScrubReplica MessageKind = 0x51
 
 // MessageToken sends the sender's newest durable core.StartToken to the other nodes in Body. It has
-// no response, and it needs core.LevelSafeguards.
+// no response.
 const MessageToken MessageKind = 0x5a
 
 // MessageMemory tells the other nodes about the sender's memory for state. Body has the free bytes as an i64, and
-// the size of the largest request that was recently rejected as an i64. It has no response, and it needs
-// core.LevelJobs.
+// the size of the largest request that was recently rejected as an i64. It has no response.
 const MessageMemory MessageKind = 0x5b
 
 // MessageRelay wraps a message that goes through a third node. Shards never see it, and package netio/peer defines
-// its body. It needs core.LevelIntegrity.
+// its body.
 const MessageRelay MessageKind = 0x5c
 
 // MessageWrote tells the metadata shard that another shard on its node has written to a log.
@@ -98,11 +97,11 @@ const (
 )
 
 // MessageStartQueue asks a partition that was added to a topic to start the queue group Group at its
-// first record, under OwnerEpoch. It needs core.LevelJobs.
+// first record, under OwnerEpoch.
 const MessageStartQueue MessageKind = 0x42
 
 // MessageFindSubscriber asks Group's coordinator whether a member subscribes to the topic whose name is Body.
-// The response's Records is one of the values below. It needs core.LevelRecovery.
+// The response's Records is one of the values below.
 const MessageFindSubscriber MessageKind = 0x4c
 
 // The responses to MessageFindSubscriber.
@@ -113,27 +112,25 @@ const (
 )
 
 // MessageOffsetReset tells Group's coordinator that a native client is about to seek or take over under OwnerEpoch.
-// Body is a progress.Reset. The response follows once the coordinator has stored that. It needs core.LevelRecovery.
+// Body is a progress.Reset. The response follows once the coordinator has stored that.
 const MessageOffsetReset MessageKind = 0x4d
 
 // MessageTakeover is a MessageFindGroup which also reports that a native client has taken over a partition, or commits there.
-// It needs core.LevelRecovery.
 const MessageTakeover MessageKind = 0x4e
 
 // MessageListGroups asks a partition which groups of one coordinator have state in it. Package shard/progress defines
-// the bodies. It needs core.LevelIntegrity.
+// the bodies.
 const MessageListGroups MessageKind = 0x4f
 
 // MessageListWorkers asks Group's coordinator which members are assigned a partition. workers.go defines the bodies.
-// The response's Records is the number of the group's other members. It needs core.LevelIntegrity.
+// The response's Records is the number of the group's other members.
 const MessageListWorkers MessageKind = 0x4a
 
 // MessageIsolate asks Group's coordinator to let RequestingPartition run last attempts alone.
 // Records is 1 in the response if it may. With a byte in Body, the partition gives its turn up instead.
-// It needs core.LevelJobs.
 const MessageIsolate MessageKind = 0x43
 
-// Messages for the archive of a partition's dead jobs. They need core.LevelOperations.
+// Messages for the archive of a partition's dead jobs.
 const (
 	// MessageReadArchive asks a partition of a core.ArchiveTopic for its batches from the offset in Body, a
 	// u64. The response has them in Body, and the offset after them in NextOffset.
@@ -150,15 +147,14 @@ const (
 )
 
 // MessageFlushArchive asks a partition of a core.ArchiveTopic for a restore point with its records below the
-// offset in Body, a u64. The response is OVERLOADED until there is one. It needs core.LevelRecovery.
+// offset in Body, a u64. The response is OVERLOADED until there is one.
 const MessageFlushArchive MessageKind = 0x46
 
 // MessageCheckFilter asks a shard whether its partitions have room for the filter in Body in Group's history of
-// filters. If not, the response is INVALID_CONFIG with a text in Body. It needs core.LevelRecovery.
+// filters. If not, the response is INVALID_CONFIG with a text in Body.
 const MessageCheckFilter MessageKind = 0x47
 
 // Messages from a partition's former leader to its current one. Package shard/queue/handover defines their bodies.
-// They need core.LevelHandover.
 const (
 	// MessageHandover has a part of the queue state that the former leader kept only in memory.
 	MessageHandover MessageKind = 0x48
@@ -231,7 +227,7 @@ type Message struct {
 
 	Code proto.Code
 	// MapVersion is ShardMap.ResponseVersion at the time when a shard looked at all of its partitions to respond. It is 0
-	// in all other messages, and below core.LevelProgress.
+	// in all other messages.
 	MapVersion uint64
 
 	// Body is the payload of MessageConsensus and MessageNodeStart. For any message to or from

@@ -12,7 +12,7 @@ import (
 // MessageBodyBytesMax bounds the body of a message between nodes.
 const MessageBodyBytesMax = core.BatchBytesMax + 16
 
-// codeHasMapVersion is a flag in the encoding of a response's code. It needs core.LevelProgress.
+// codeHasMapVersion is a flag in the encoding of a response's code.
 const codeHasMapVersion = 1 << 15
 
 // ErrMessage reports a malformed message body.

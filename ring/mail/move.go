@@ -15,7 +15,7 @@ var ErrMoved = &proto.Error{Code: proto.CodeNotLeader, Text: "the partition is m
 // nothing of it, so the shard sends no confirmation, and reports an error as a ResponseDeliver.
 type Resubscribe struct{}
 
-// Messages that move a partition between two shards of a node. They need core.LevelProgress.
+// Messages that move a partition between two shards of a node.
 const (
 	// MessageMovePartition asks Partition's shard to move it to the shard Number. The response follows when the
 	// move has ended. It has an error if the partition has stayed.

@@ -35,7 +35,7 @@ func (s *Scope) Contains(name string) bool {
 
 // MessageCountGroups asks a partition of core.GroupsTopic for its groups in a scope. Body is from
 // AppendGroupCount. The response has the number of existing groups in Records, and the number of
-// other groups that are waiting to be created in WaitingGroups. It needs core.LevelSafeguards.
+// other groups that are waiting to be created in WaitingGroups.
 const MessageCountGroups MessageKind = 0x60
 
 // AppendGroupCount appends the body of MessageCountGroups. It has a line with the group that the

@@ -8,7 +8,7 @@ import (
 )
 
 // ShardMap says which of a node's shards has each partition. A partition without an entry belongs to its
-// default shard, so the zero value describes a node below core.LevelProgress. Any thread may read the map,
+// default shard. Any thread may read the map,
 // without a lock or an allocation.
 //
 // Only one thread adds entries: startup, and then the shard that has the metadata. An existing entry is

@@ -7,8 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// CreateTransactionsTopic asks the metadata shard to create core.TransactionsTopic. It fails until
-// core.LevelTransactions is finalized.
+// CreateTransactionsTopic asks the metadata shard to create core.TransactionsTopic.
 type CreateTransactionsTopic struct{}
 
 // Transaction names the transaction that a write belongs to. It is the Body of a transactional

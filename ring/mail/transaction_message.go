@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Messages about transactions. They need core.LevelTransactions, and most have a Partition.
+// Messages about transactions. Most have a Partition.
 const (
 	// MessageJoinTransaction asks a coordinator to register intents. Body is a list of Join. The
 	// response's Body has a JoinResult for each, one byte long.
@@ -28,7 +28,7 @@ const (
 	MessageGetStableOffset MessageKind = 0x74
 	// MessageFindProducers asks a shard which SDK producers are still connected to it from when it was
 	// their coordinator. Both Body and the response's Body list producer IDs, each an i64. It has no
-	// Partition, and needs core.LevelJobs.
+	// Partition.
 	MessageFindProducers MessageKind = 0x75
 )
 
@@ -66,7 +66,7 @@ func (j *Join) IsOwnerCheck() bool { return j.CheckOnly && j.Partition == 0 }
 const OwnerConfirmed = JoinRejected
 
 // OutcomeQuery returns a Join with which a group's coordinator asks about a staged offset. The result is
-// JoinGranted, JoinCommitted or JoinAborted, or JoinFenced if the outcome is unknown. It needs core.LevelRecovery.
+// JoinGranted, JoinCommitted or JoinAborted, or JoinFenced if the outcome is unknown.
 func OutcomeQuery(partition core.PartitionID, intent core.IntentID) Join {
 	return Join{Intent: intent, Partition: partition, Kind: core.IntentOffset, Number: outcomeQueryNumber, First: -1,
 		CheckOnly: true}

@@ -121,7 +121,7 @@ func (a *audit) compareEntry(in *format.FrameHeader, payload []byte, out *format
 
 // mayDropEntry reports whether nothing needs an entry that has no records.
 func (a *audit) mayDropEntry(h *format.FrameHeader, payload []byte) bool {
-	if a.pass.TrimOnly || a.pass.KeepState {
+	if a.pass.TrimOnly {
 		return false
 	}
 	if h.Kind != format.FrameMarker {

@@ -41,21 +41,21 @@ func changeText(c *Pass, text string) {
 // Each case misleads the pass only while it writes its output.
 func TestAuditRejectsAFaultyOutput(t *testing.T) {
 	for _, test := range []struct {
-		name, want          string
-		trimOnly, keepState bool
-		fault               func(l *keyedLog, c *Pass)
+		name, want string
+		trimOnly   bool
+		fault      func(l *keyedLog, c *Pass)
 	}{
 		{name: "none", fault: func(*keyedLog, *Pass) {}},
 		{name: "a key's only record", want: "lacks the newest record of 1 keys",
 			fault: func(_ *keyedLog, c *Pass) { c.keys.add(hashKey([]byte("only")), 100, true) }},
-		{name: "a young tombstone", want: "lacks the newest record of 1 keys", keepState: true,
+		{name: "a young tombstone", want: "lacks the newest record of 1 keys",
 			fault: func(_ *keyedLog, c *Pass) { c.droppable = 3 }},
 		{name: "a record without a key", want: "offset 0 is missing",
 			fault: func(_ *keyedLog, c *Pass) { c.LogStart = 1 }},
 		{name: "a trim goes too far", want: "offset 3 is missing", trimOnly: true,
 			fault: func(_ *keyedLog, c *Pass) { c.LogStart = 4 }},
-		{name: "a state entry", want: "log entry 5 at offset 4 is missing", keepState: true,
-			fault: func(_ *keyedLog, c *Pass) { c.KeepState = false }},
+		{name: "a state entry", want: "log entry 5 at offset 4 is missing", trimOnly: true,
+			fault: func(_ *keyedLog, c *Pass) { c.TrimOnly = c.scanner.Frame.Kind != format.FrameState }},
 		{name: "a young abort", want: "log entry 7 at offset 5 is missing",
 			fault: func(_ *keyedLog, c *Pass) {
 				if c.droppable = 0; c.scanner.Frame.Kind == format.FrameMarker {
@@ -88,10 +88,10 @@ func TestAuditRejectsAFaultyOutput(t *testing.T) {
 			if test.trimOnly {
 				logStart = 3
 			}
-			c.TrimOnly, c.KeepState, c.LogStart = test.trimOnly, test.keepState, logStart
+			c.TrimOnly, c.LogStart = test.trimOnly, logStart
 			c.Transactions = &Transactions{}
 			c.Stopped = func() bool {
-				if c.KeepState, c.LogStart = test.keepState, logStart; len(c.Outputs) > 0 && c.Outputs[0].Index == nil {
+				if c.TrimOnly, c.LogStart = test.trimOnly, logStart; len(c.Outputs) > 0 && c.Outputs[0].Index == nil {
 					test.fault(l, c)
 				}
 				return false

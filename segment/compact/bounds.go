@@ -26,7 +26,7 @@ func (c *Pass) outputBounds(group []Segment) format.CompactionBounds {
 	if c.TrimOnly && len(group) == 1 {
 		return group[0].Header.Bounds
 	}
-	if !c.RecordBounds {
+	if c.TrimOnly {
 		return format.CompactionBounds{}
 	}
 	b := format.CompactionBounds{Applied: c.CleanNext, Dropped: c.droppable}

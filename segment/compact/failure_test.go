@@ -50,8 +50,7 @@ func (f flakyFile) ReadAt(b []byte, at int64) (int, error) {
 // newPass returns a pass over all segments that has not run yet.
 func (l *keyedLog) newPass(segmentBytes int64) *Pass {
 	c := &Pass{Files: l.files, Clock: l.clock, Dir: formattest.PartitionDir, Segments: slices.Clone(l.segments),
-		NumberNext: l.next, SegmentBytes: segmentBytes, MapBytes: 1 << 20, TombstoneRetention: testRetention,
-		RecordBounds: l.recordBounds}
+		NumberNext: l.next, SegmentBytes: segmentBytes, MapBytes: 1 << 20, TombstoneRetention: testRetention}
 	l.next += core.SegmentNumber(len(l.segments))
 	return c
 }
@@ -190,7 +189,6 @@ func TestASkippedSegmentThatRecoversBringsNoKeyBack(t *testing.T) {
 func TestBoundsCoverNoTombstoneThatASkippedSegmentHasMissed(t *testing.T) {
 	for skipped := range 3 {
 		l := deletionsLog(t)
-		l.recordBounds = true
 		l.skipOnce(skipped)
 		l.writes(value("e", "v"))
 		l.complete(l.newPass(1))

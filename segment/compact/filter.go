@@ -33,7 +33,7 @@ func (c *Pass) wouldChange(s *Segment) (bool, error) {
 	}
 	lastMarker := c.lastMarker(*s)
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
-		if !c.KeepState && c.obsolete(h, payload, lastMarker) || h.Flags&format.FrameTransactional != 0 {
+		if c.obsolete(h, payload, lastMarker) || h.Flags&format.FrameTransactional != 0 {
 			return errStopWalk
 		}
 		if h.Kind != format.FrameData {

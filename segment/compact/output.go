@@ -117,8 +117,7 @@ func (c *Pass) obsolete(h *format.FrameHeader, payload []byte, lastMarker core.I
 }
 
 func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte) error {
-	if !c.TrimOnly && !c.KeepState &&
-		(c.obsolete(h, payload, w.lastMarker) || h.Kind == format.FrameData && h.Span == 0) {
+	if !c.TrimOnly && (c.obsolete(h, payload, w.lastMarker) || h.Kind == format.FrameData && h.Span == 0) {
 		if h.Index+1 < w.header.ReplacesNext {
 			return nil
 		}

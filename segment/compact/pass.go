@@ -29,7 +29,7 @@ import (
 // span. Readers skip such frames.
 //
 // Frames that only change the partition's state, such as offset commits, are dropped unless
-// KeepState or TrimOnly is set: the .state files already contain their effect. Transactions
+// TrimOnly is set: the .state files already contain their effect. Transactions
 // describes what happens to transaction markers and aborted batches.
 //
 // Records without a key are kept. A tombstone (a null value) is kept until all older records of its
@@ -76,12 +76,6 @@ type Pass struct {
 	TrimOnly bool
 	// TrimHistory is the whole log's CleanPoints, which the output of a TrimOnly pass carries on.
 	TrimHistory format.CleanPoints
-	// KeepState keeps frames that only change partition state, such as offset commits, and segments
-	// that contain only such frames. Release 0.2 can misread the order of segments if those
-	// segments are removed.
-	KeepState bool
-	// RecordBounds gives the outputs their format.CompactionBounds. It needs core.LevelJobs.
-	RecordBounds bool
 	// Transactions is nil if no transaction has used the partition.
 	Transactions *Transactions
 	// TombstoneRetention is in nanoseconds.
@@ -183,12 +177,12 @@ func (s *Segment) onlyState() bool {
 }
 
 // DirtyBytes returns the size of the uncompacted data and the total size, for scheduling.
-func DirtyBytes(segments []Segment, keepState bool) (dirty, all int64) {
+func DirtyBytes(segments []Segment) (dirty, all int64) {
 	clean := CleanNext(segments)
 	for i := range segments {
 		s := &segments[i]
 		all += s.End.Position
-		if s.End.NextOffset > clean || !keepState && s.onlyState() {
+		if s.End.NextOffset > clean || s.onlyState() {
 			dirty += s.End.Position
 		}
 	}
@@ -269,7 +263,7 @@ func (c *Pass) writeOutputs(points format.CleanPoints) error {
 	if c.excludeUndecided(); c.missedTransactions(points.Next()) {
 		return errNotClean
 	}
-	if c.RecordBounds && len(c.Skipped) == 0 && applied < points.Next() {
+	if len(c.Skipped) == 0 && applied < points.Next() {
 		return errNotClean // the outputs' bounds would cover keys that no pass has collected
 	}
 	if len(c.Skipped) == 0 {
@@ -282,7 +276,7 @@ func (c *Pass) writeOutputs(points format.CleanPoints) error {
 	advanced := c.CleanNext > points.Next()
 	for i, group := range groups {
 		last := i == len(groups)-1
-		changes := len(group) > 1 || last && advanced || !c.KeepState && group[0].onlyState()
+		changes := len(group) > 1 || last && advanced || group[0].onlyState()
 		if !changes {
 			var err error
 			if changes, err = c.wouldChange(&group[0]); err != nil {
@@ -557,8 +551,7 @@ func (c *Pass) groups() [][]Segment {
 		// Segments that are not contiguous are not merged.
 		open = open && s.Header.BaseIndex == c.Segments[i-1].End.Index+1 &&
 			s.Header.BaseOffset == c.Segments[i-1].End.NextOffset
-		unseen := s.Header.BaseOffset >= c.CleanNext &&
-			(c.KeepState || s.End.NextOffset > c.CleanNext)
+		unseen := s.Header.BaseOffset >= c.CleanNext && s.End.NextOffset > c.CleanNext
 		if unseen || slices.Contains(c.Skipped, s.Header.Segment) || s.empty() {
 			open = false
 			continue

@@ -35,8 +35,6 @@ type keyedLog struct {
 	index    core.Index
 	term     core.Term
 
-	recordBounds bool // for newPass
-
 	records   []proto.Record // by offset
 	sequences map[int64]int32
 	producers map[int64]int32 // next sequence
@@ -421,7 +419,7 @@ func TestCompactionSmallMap(t *testing.T) {
 			t.Fatal("no end")
 		}
 	}
-	if dirty, all := DirtyBytes(l.segments, false); dirty != 0 || all > 1<<20 {
+	if dirty, all := DirtyBytes(l.segments); dirty != 0 || all > 1<<20 {
 		t.Fatal(dirty, all)
 	}
 	// Another pass finds nothing to compact.

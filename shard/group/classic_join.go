@@ -16,9 +16,6 @@ import (
 // classicProtocolsMax bounds the assignors that a member offers.
 const classicProtocolsMax = 32
 
-var errClassicLevel = &proto.Error{Code: proto.CodeUnsupportedVersion,
-	Text: "groups on Kafka's classic protocol use a format that release 0.1 cannot read: run pulsectl upgrade finalize first, or use group.protocol=consumer"}
-
 // pendingIDs holds IDs issued to members that have not joined with them yet, oldest first. On
 // overflow, the oldest is dropped and its client requests another.
 type pendingIDs []string
@@ -39,9 +36,6 @@ func (p *pendingIDs) take(id string) bool {
 // joinClassic handles JoinGroup.
 func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 	command *mail.GroupCommand) *proto.Error {
-	if command.View.Level() < core.LevelCluster {
-		return errClassicLevel
-	}
 	if err := validateClassicJoin(b); err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/group"
@@ -157,17 +156,6 @@ func TestClassicGroupBecomesNative(t *testing.T) {
 	expect(t, "committed", n.committed(), 0)
 	shardtest.WantCode(t, n.One(n.request("a", joinRequest("", "range"))).Err,
 		proto.CodeGroupKindMismatch)
-}
-
-type firstLevel struct{ core.View }
-
-func (firstLevel) Level() core.Level { return core.LevelFirst }
-
-func TestClassicGroupNeedsItsLevel(t *testing.T) {
-	n := newKafkaNode(t, 1)
-	n.View = firstLevel{n.View}
-	shardtest.WantCode(t, n.One(n.request("a", joinRequest("", "range"))).Err,
-		proto.CodeUnsupportedVersion)
 }
 
 // For any order of requests, each gets one response, all members of a generation see the same

@@ -273,8 +273,6 @@ func (c *Coordinator) configure(e *groupState) {
 	if e.classic != nil {
 		e.classic.memoryMax = e.fullSize() + growth
 	}
-	mayStore := c.shard().HasLevel(core.LevelOperations)
-	e.mayStoreWide = e.mayStoreWide || mayStore
 	e.deadLetters.configured = c.shard().Options.PatternsMatchDead
 }
 

@@ -50,8 +50,7 @@ type Group struct {
 	unusedNames, unusedTopics bool
 	// wide is set once the record refers to names by index, and until the group is empty. The metadata and
 	// assignments of a classic group are then packed.
-	wide         bool
-	mayStoreWide bool // the feature level allows flagWide
+	wide bool
 
 	// nil unless its members use, or last used, Kafka's classic protocol
 	classic       *classic
@@ -60,7 +59,7 @@ type Group struct {
 	// fetchesClaim is set for a stream group whose native members, past or present, may not be fenced yet.
 	// Fetches of offsets then claim their partitions (mixed_group.go).
 	fetchesClaim bool
-	// hadNativeMember is set even if the feature level delays fetchesClaim. It is not stored.
+	// hadNativeMember is like fetchesClaim, but is not stored.
 	hadNativeMember bool
 
 	deadLetters deadLetterMatching

@@ -16,7 +16,7 @@ func (c *Coordinator) Changed(e *groupState) {
 	c.reportLimit(e)
 	if e.Dirty && c.ByName[e.Name] == e {
 		if e.classic != nil && len(e.Members) > 0 {
-			e.classic.outline = e.wide && !e.mayStoreWide || e.fullSize() > c.recordRoom(e)
+			e.classic.outline = e.fullSize() > c.recordRoom(e)
 		}
 		before := c.memory()
 		c.updateSize(e)

@@ -18,7 +18,7 @@ import (
 // The group's kind stays open, because the source may have a queue group with this name.
 func (c *Coordinator) rejectHeld(group string, t *core.Topic, command *mail.GroupCommand) *proto.Error {
 	held := port.HeldGroup(group, t)
-	if c.ByName[group] == nil && c.shard().HasLevel(core.LevelIntegrity) {
+	if c.ByName[group] == nil {
 		if e, err := c.getOrCreate(group, Stream); err == nil {
 			e.kindGuessed = true
 			c.Changed(e)

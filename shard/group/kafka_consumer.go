@@ -48,11 +48,11 @@ type topicPartition struct {
 // kafkaEpoch maps an epoch to a positive int32.
 func kafkaEpoch(epoch int64) int32 { return int32((epoch-1)%math.MaxInt32) + 1 }
 
-// newestEpoch returns the member epoch that a Kafka client is told. Once transactions are enabled,
+// newestEpoch returns the member epoch that a Kafka client is told. In a stream group,
 // it rises with each assignment, as in Kafka. A transactional commit then shows which of the member's
 // assignments it was made under.
 func (e *groupState) newestEpoch(m *Member) int64 {
-	if e.Kind == Stream && e.coordinator.shard().HasLevel(core.LevelTransactions) {
+	if e.Kind == Stream {
 		return m.Version
 	}
 	return m.Epoch

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -52,21 +51,11 @@ func TestConsumerProtocolAlongsideANativeMember(t *testing.T) {
 	expect(t, "another epoch", n.consume("a", "", newest+1).ErrorCode, fencedMemberEpoch)
 }
 
-// beforeTransactions is the view of a broker whose upgrade is not finalized.
-type beforeTransactions struct{ core.View }
-
-func (beforeTransactions) Level() core.Level { return core.LevelTransactions - 1 }
-
-func TestMemberEpochRisesOnceTransactionsAreEnabled(t *testing.T) {
+func TestMemberEpochRisesWithEachAssignment(t *testing.T) {
 	n := newKafkaNode(t, 1)
-	view := n.View
-	n.View = beforeTransactions{view}
 	n.consume("a", "", 0)
 	first := n.consume("b", "", 0).MemberEpoch
 	n.consume("a", "", -1)
-	expect(t, "the epoch before the upgrade", n.consume("b", "", first).MemberEpoch, first)
-
-	n.View = view
 	newest := n.consume("b", "", first).MemberEpoch
 	expect(t, "the epoch has risen", newest > first, true)
 	for epoch := first - 1; epoch <= newest+1; epoch++ {
@@ -74,11 +63,6 @@ func TestMemberEpochRisesOnceTransactionsAreEnabled(t *testing.T) {
 		expect(t, "a heartbeat is accepted", n.consume("b", "", epoch).ErrorCode == 0, valid)
 		expect(t, "a commit is accepted", n.offsets(mail.OffsetsCommit, "b", epoch, 0)[0].RejectCode == 0, valid)
 	}
-
-	n.View = beforeTransactions{view} // a new coordinator that has not heard of the upgrade yet
-	expect(t, "a heartbeat there", n.consume("b", "", newest).ErrorCode, 0)
-	expect(t, "a commit there", n.offsets(mail.OffsetsCommit, "b", newest, 0)[0].RejectCode, 0)
-	expect(t, "a later epoch there", n.consume("b", "", newest+1).ErrorCode, fencedMemberEpoch)
 }
 
 // A partition may be assigned to a member and revoked again between two of its heartbeats. The

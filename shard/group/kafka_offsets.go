@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -56,7 +55,7 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	case e.Kind != kind:
 		return otherProtocol(e)
 	case b.Op == mail.OffsetsCommit:
-		if e.record == nil && !e.dirty && command.View.Level() >= core.LevelCluster {
+		if e.record == nil && !e.dirty {
 			e.classic = &classic{} // no protocol type, which tools call a simple group
 		}
 		e.checkCommit(b)

@@ -23,23 +23,14 @@ func (m *Shard) transactionsInUse() bool { return m.FindTopic(core.TransactionsT
 func (e *groupState) noteNativeMember(m *Member) {
 	m.claimsItself, e.hadNativeMember = true, e.Kind == Stream
 	e.stopIndex()
-	e.startClaims()
-}
-
-// startClaims sets fetchesClaim if it is needed, and reports whether the caller must store the group. Below
-// core.LevelIntegrity it waits for the first transaction, because an earlier release would never clear the flag.
-func (e *groupState) startClaims() (changed bool) {
-	m := e.coordinator.shard()
-	if !e.hadNativeMember || e.fetchesClaim || !m.HasLevel(core.LevelIntegrity) && !m.transactionsInUse() {
-		return false
+	if e.hadNativeMember && !e.fetchesClaim {
+		e.fetchesClaim, e.Dirty = true, true
 	}
-	e.fetchesClaim, e.Dirty = true, true
-	return true
 }
 
 // claimsOfFetch returns the claims that a fetch must make.
 func (e *groupState) claimsOfFetch(b *mail.GroupOffsets) claims {
-	if !e.fetchesClaim || b.Op != mail.OffsetsFetch || !b.Stable && !e.coordinator.shard().HasLevel(core.LevelIntegrity) {
+	if !e.fetchesClaim || b.Op != mail.OffsetsFetch {
 		return nil
 	}
 	return e.claimsFor(b.Offsets)

@@ -166,23 +166,6 @@ func TestOffsetCopyIsUsedOnceNativeMembersAreFenced(t *testing.T) {
 	}
 }
 
-func TestFetchClaimsBeforeTheUpgradeOnlyOnceTransactionsAreInUse(t *testing.T) {
-	n := newKafkaNode(t, 2)
-	m := n.Owner(n.GroupRequest("g", nil).Partition)
-	view := m.Ports.View
-	m.Ports.View = func() core.View { return beforeSurveys{view()} }
-	n.Join("g", "a", "", "orders")
-	n.expireNativeMember()
-	n.consume("k", "", 0)
-	n.fetchStable(mail.OffsetsFetch)
-	expect(t, "the owner without transactions", n.ownerEpoch(n.topic), -1)
-	n.NewKafkaTransactionalProducer("p")
-	n.offsets(mail.OffsetsFetch, "", 0, -1)
-	expect(t, "the owner after a plain fetch", n.ownerEpoch(n.topic), -1)
-	n.fetchStable(mail.OffsetsFetch)
-	expect(t, "claimed with transactions", n.ownerEpoch(n.topic) > 0, true)
-}
-
 // The partition would reject that commit when the coordinator forwards it.
 func TestCommitThatAClaimMayHaveOvertakenIsNotDeferred(t *testing.T) {
 	n := newCopyingNode(t)

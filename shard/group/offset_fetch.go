@@ -18,9 +18,6 @@ func (c *Coordinator) fetchOffsets(r *mail.Request, name string, b *mail.GroupOf
 	switch {
 	case e != nil:
 		e.startIndexIfKafka()
-		if e.startClaims() {
-			c.Changed(e)
-		}
 		if f.claims = e.claimsOfFetch(b); f.claims != nil && e.mayEndClaims() {
 			e.index.scheduleRefresh(refreshRetryDelay)
 		}

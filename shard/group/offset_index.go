@@ -10,7 +10,7 @@ import (
 )
 
 // offsetIndex lists the partitions in which a Kafka group has an offset. It also has a copy of each offset
-// whose partition can be offline while the coordinator is up (ADR 17). It needs core.LevelRecovery.
+// whose partition can be offline while the coordinator is up (ADR 17).
 //
 // Invariants: a Kafka commit or a seek is acknowledged only after the index durably reflects it. SDK consumers
 // commit without the coordinator, so the index is off while the group has any. It then has only deferred

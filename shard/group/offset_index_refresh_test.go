@@ -8,21 +8,28 @@ import (
 	"github.com/pulsemq/pulsemq/shard/group"
 )
 
+// preventIndexes makes groups store their offsets without an index, as releases before 0.6 did.
+func (n *kafkaNode) preventIndexes() (allow func()) {
+	used := n.coordinator().IndexBytes()
+	*used += group.IndexBytesMax
+	return func() { *used -= group.IndexBytesMax }
+}
+
 func TestIdleConsumerProtocolGroupIsIndexedAfterAnUpgrade(t *testing.T) {
 	n := newCopyingNode(t)
-	upgrade := n.beforeUpgrade()
+	allowIndexes := n.preventIndexes()
 	n.offsets(mail.OffsetsCommit, "k", n.consume("k", "", 0).MemberEpoch, 7)
 	n.consume("k", "", -1)
-	upgrade()
+	allowIndexes()
 	n.pass(70 * time.Second)
 	expect(t, "the copy", n.copied(), 7)
 }
 
 func TestOffsetIndexThatOverflowedStaysPartial(t *testing.T) {
 	n := newCopyingNode(t)
-	upgrade := n.beforeUpgrade()
+	allowIndexes := n.preventIndexes()
 	n.offsets(mail.OffsetsCommit, "", -1, 7)
-	upgrade()
+	allowIndexes()
 	n.commitToPartition1()
 	*n.coordinator().IndexBytes() = group.IndexBytesMax
 	waiting := false

@@ -168,10 +168,6 @@ func (c *offsetsCall) read(o *mail.GroupOffset) {
 // readStable asks a partition for its offset once no transaction can change it. The partition first raises its
 // owner epoch to claimEpoch, unless that is 0.
 func (c *offsetsCall) readStable(o *mail.GroupOffset, claimEpoch int64) {
-	if !c.shard.HasLevel(core.LevelTransactions) {
-		c.read(o)
-		return
-	}
 	c.sendClaim(o, claimEpoch, nil)
 }
 

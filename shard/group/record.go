@@ -176,7 +176,7 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 	}
 	kind := r.byte()
 	g := &Group{Name: name, Kind: Kind(kind &^ (flagFetchesClaim | flagUsedTopics | flagDeadLetters | flagWide | flagKindGuessed | flagPatternsResolved)),
-		wide: kind&flagWide != 0, mayStoreWide: kind&flagWide != 0,
+		wide:         kind&flagWide != 0,
 		fetchesClaim: kind&flagFetchesClaim != 0, kindGuessed: kind&flagKindGuessed != 0,
 		SizeMax: core.GroupRecordBytesMax, AssignmentsMax: core.GroupAssignmentsMax}
 	if kind&flagUsedTopics != 0 {

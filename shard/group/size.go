@@ -108,23 +108,19 @@ func (g *Group) sizeAfterJoin(j *JoinParams, s *subscription, old *Member) int {
 // fit returns an error if there is no room for a member. It makes a large group wide. The before argument
 // is the size without the member's new names.
 func (g *Group) fit(j *JoinParams, s *subscription, old *Member, before int) error {
-	after, limit := g.sizeAfterJoin(j, s, old), g.sizeLimit
+	after := g.sizeAfterJoin(j, s, old)
 	if !g.wide && after > wideBytesMin {
 		g.wide = true
-		fits := g.sizeAfterJoin(j, s, old) <= g.SizeMax
-		if g.wide = fits && g.mayStoreWide; g.wide {
+		if g.wide = g.sizeAfterJoin(j, s, old) <= g.SizeMax; g.wide {
 			g.Dirty = true
 			return nil
-		}
-		if fits {
-			limit = core.GroupLimitLevel
 		}
 	}
 	if after <= max(before, g.SizeMax) {
 		return nil
 	}
-	g.reached = limit
-	return &TooLargeError{Size: before, More: after - before, Max: g.SizeMax, Limit: limit}
+	g.reached = g.sizeLimit
+	return &TooLargeError{Size: before, More: after - before, Max: g.SizeMax, Limit: g.sizeLimit}
 }
 
 func namesSize(names []string) int {

@@ -36,7 +36,6 @@ func tableCatalog(topics, partitions int) *catalog {
 
 func joinWide(t testing.TB, g *Group, c *catalog, id int, names []string, pattern string) *Member {
 	t.Helper()
-	g.mayStoreWide = true
 	m, err := g.Join(&JoinParams{ID: fmt.Sprintf("%036d", id), Client: "warehouse-sink", Host: "10.100.200.250:54321",
 		SessionTimeout: int64(time.Minute), RebalanceTimeout: int64(time.Minute), Names: names, Pattern: pattern}, c, 1)
 	if err != nil {

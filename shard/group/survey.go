@@ -25,7 +25,7 @@ const (
 )
 
 // survey finds the groups that a coordinator has lost with its history, and the topics that all its groups have used
-// (ADR 17). It waits for core.LevelIntegrity.
+// (ADR 17).
 //
 // A pass asks the available partitions that have not responded yet, and then recreates the groups that they have
 // listed. Once all partitions have responded, the coordinator logs a groupEntrySurveyed. Until then, a new leader
@@ -110,12 +110,8 @@ func (s *survey) Expire() {
 func (s *survey) beginPass() {
 	m := s.coordinator.shard()
 	view := m.Ports.View()
-	switch {
-	case view == nil || !s.coordinator.hasAssignedThisLeader(view): // the node is starting, or its metadata is behind
+	if view == nil || !s.coordinator.hasAssignedThisLeader(view) { // the node is starting, or its metadata is behind
 		s.after(surveyViewDelay, s.beginPass)
-		return
-	case view.Level() < core.LevelIntegrity:
-		s.after(surveyRetryDelay, s.beginPass)
 		return
 	}
 	s.incomplete, s.deleted = false, make(map[string]bool)

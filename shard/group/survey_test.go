@@ -162,24 +162,6 @@ func TestSurveyIgnoresAnEpochFromAfterTheLoss(t *testing.T) {
 	expect(t, "listed", n.listed(), false)
 }
 
-type beforeSurveys struct{ core.View }
-
-func (beforeSurveys) Level() core.Level { return core.LevelIntegrity - 1 }
-
-func TestSurveyWaitsForTheUpgrade(t *testing.T) {
-	n := newSplitNode(t)
-	n.storeUnknownOffset(1)
-	m := n.Owner(n.GroupRequest("g", nil).Partition)
-	view := m.Ports.View
-	m.Ports.View = func() core.View { return beforeSurveys{view()} }
-	n.loseHistory()
-	n.pass(5 * time.Second)
-	expect(t, "listed before the upgrade", n.listed(), false)
-	m.Ports.View = view
-	n.pass(5 * time.Second)
-	expect(t, "listed after the upgrade", n.listed(), true)
-}
-
 func TestSurveyedGroupDependsOnlyOnItsOwnTopics(t *testing.T) {
 	n := newSplitNode(t)
 	other, late, unused := n.createInterceptable("other"), n.Create("late", 1), n.Create("unused", 1)

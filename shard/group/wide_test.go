@@ -18,10 +18,6 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-type beforeWideRecords struct{ core.View }
-
-func (beforeWideRecords) Level() core.Level { return core.LevelOperations - 1 }
-
 func (n *kafkaNode) limit() core.GroupLimit {
 	return core.GroupLimit(group.GroupMembers([]*group.Coordinator{coordinatorOf(n.Node, "g")})[0].Limit)
 }
@@ -91,23 +87,6 @@ func TestWideClassicGroupSurvivesAPowerLoss(t *testing.T) {
 		expect(t, "described subscription", bytes.Equal(m.ProtocolMetadata, subscriptionTo(want)), true)
 		expect(t, "described assignment", string(m.MemberAssignment), string(assignments[0]))
 	}
-}
-
-func TestWideClassicGroupBeforeItsLevelRebalancesAfterARestart(t *testing.T) {
-	n, topics := newKafkaNode(t, 1), group.TableNames(2000)
-	n.View = beforeWideRecords{n.View}
-	n.formWide(t, 3, topics)
-	c, used := coordinatorOf(n.Node, "g"), ledger.Usage{}
-	c.CountMemory(&used)
-	expect(t, "only an outline is stored", len(c.AppendState(nil)) < 1000, true)
-	expect(t, "the rest is counted", used[ledger.Groups] > len(subscriptionTo(topics)), true)
-	shardtest.PowerLoss(n.Node)
-	expect(t, "heartbeat", n.beat("2", 1), rebalanceInProgress)
-	expect(t, "commit", n.offsets(mail.OffsetsCommit, "2", 1, 0)[0].RejectCode, 0)
-	leader := later[mail.WideJoin](n, "", joinWith("0", subscriptionTo(topics)))
-	n.join("", joinWith("1", subscriptionTo(topics)))
-	n.join("", joinWith("2", subscriptionTo(topics)))
-	expect(t, "members", len(leader().Metadata), 3)
 }
 
 func TestWideClassicGroupForgetsOldTopics(t *testing.T) {
@@ -200,16 +179,10 @@ func (n *kafkaNode) subscribe(id string, epoch int32, topics []string) func() *k
 		MemberID: id, MemberEpoch: epoch, RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: topics})
 }
 
-func TestLongListsNeedTheirLevel(t *testing.T) {
+func TestLongListsAreDescribed(t *testing.T) {
 	n, topics := newKafkaNode(t, 1), append([]string{"orders"}, group.TableNames(5000)...)
-	finalized := n.View
-	n.View = beforeWideRecords{finalized}
-	a := n.subscribe("a", 0, topics[:1])()
+	n.subscribe("a", 0, topics[:1])
 	n.subscribe("b", 0, topics[1:])
-	expect(t, "a new member", n.subscribe("c", 0, topics)().ErrorCode, groupMaxSizeReached)
-	expect(t, "a current member keeps reading", len(n.subscribe("a", a.MemberEpoch, topics)().Assignment.Topics), 1)
-	expect(t, "limit", n.limit(), core.GroupLimitLevel)
-	n.View = finalized
 	n.Join("g", "c", "", topics...)
 	wide := later[mail.WideDescription](n, "", &kmsg.ConsumerGroupDescribeRequest{})()
 	expect(t, "described", len(wide.Build(true).(*kmsg.ConsumerGroupDescribeResponseGroup).Members[2].SubscribedTopics), len(topics))

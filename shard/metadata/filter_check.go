@@ -46,7 +46,7 @@ func (s *Service) admitQueueChange(r *mail.Request, body *proto.AlterQueueReques
 // A group without a filter needs no check, because its whole backlog consists of jobs.
 func (s *Service) filterToCheck(body *proto.AlterQueueRequest) string {
 	before := s.state.View().QueueGroup(body.Group)
-	if before == nil || before.Config.Filter == "" || s.state.FeatureLevel() < core.LevelRecovery {
+	if before == nil || before.Config.Filter == "" {
 		return ""
 	}
 	given := map[string]string{}

@@ -88,7 +88,7 @@ func (r *remoteControl) run() {
 // bootstrapped without them. If the proposal is lost, the next controller repeats it.
 func (r *remoteControl) shareDefaults() {
 	s := r.service
-	if !s.state.Clustered() || s.state.FeatureLevel() < core.LevelTiering {
+	if !s.state.Clustered() {
 		return
 	}
 	if command := s.state.PlanMissingDefaults(r.shard.Options.Metadata.Defaults); command != nil {

@@ -43,9 +43,7 @@ func (r *remoteControl) awaitsUpload() bool {
 
 // mayOffer reports whether this node could upload the pending change in place of the controller.
 func (r *remoteControl) mayOffer() bool {
-	state := r.service.state
-	return r.term == 0 && r.awaitsUpload() && state.FeatureLevel() >= core.LevelIntegrity &&
-		r.handover.failedAfter != state.Remote().Uploaded
+	return r.term == 0 && r.awaitsUpload() && r.handover.failedAfter != r.service.state.Remote().Uploaded
 }
 
 // overdueAt returns when the upload of the pending change is overdue.

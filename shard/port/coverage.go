@@ -23,7 +23,7 @@ type ShardQuery struct {
 // sender to try again, and returns false.
 func (s *Shard) AcceptQuery(r *mail.Message) (q ShardQuery, accepted bool) {
 	q.Caller, accepted = CallerOf(r), true
-	if s.Ports.Shards != nil && s.HasLevel(core.LevelProgress) {
+	if s.Ports.Shards != nil {
 		q.mapVersion, accepted = s.Ports.Shards.ResponseVersion(s.Wall)
 	}
 	if !accepted {

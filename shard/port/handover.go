@@ -3,8 +3,6 @@ package port
 import (
 	"slices"
 	"time"
-
-	"github.com/pulsemq/pulsemq/core"
 )
 
 // HandoverWaitMax is how long a leader with a corrupt log waits for a healthy replica to take over,
@@ -19,7 +17,7 @@ func (p *Partition) HasHealthyReplica() bool {
 
 // MayRegainRecords reports whether another voter may have records that this log has lost. That voter takes over.
 func (p *Partition) MayRegainRecords() bool {
-	return p.HasHealthyReplica() || p.Shard.HasLevel(core.LevelIntegrity) &&
+	return p.HasHealthyReplica() ||
 		slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.MayHaveLostOffsets)
 }
 

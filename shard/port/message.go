@@ -129,12 +129,12 @@ func (s *Shard) Addresses(view core.View) (list []mail.Address) {
 
 // TracksGroupTopics reports whether groups and their messages may have a mail.TopicFilter.
 func (s *Shard) TracksGroupTopics() bool {
-	return s.Options.Cluster != nil && s.HasLevel(core.LevelJobs)
+	return s.Options.Cluster != nil && s.HasView()
 }
 
 // IndexesOffsets reports whether coordinators keep track of the partitions in which groups have offsets.
 func (s *Shard) IndexesOffsets() bool {
-	return s.Options.Cluster != nil && s.HasLevel(core.LevelRecovery)
+	return s.Options.Cluster != nil && s.HasView()
 }
 
 // CanSendRPC reports whether there is room for another RPC. Callers that send many must wait until

@@ -94,11 +94,8 @@ func (s *Shard) DelayCommit() { s.store.DelayCommit(s.Now) }
 // ResumeCommit ends the delay of DelayCommit early.
 func (s *Shard) ResumeCommit() { s.store.ResumeCommit(s.Now) }
 
-// HasLevel reports whether the newest view has reached a feature level.
-func (s *Shard) HasLevel(level core.Level) bool {
-	view := s.Ports.View()
-	return view != nil && view.Level() >= level
-}
+// HasView reports whether the node has published a view. It has none while it starts or migrates its data.
+func (s *Shard) HasView() bool { return s.Ports.View() != nil }
 
 // FindTopic returns a topic from the newest view, or nil if it is missing or there is no view yet.
 func (s *Shard) FindTopic(name string) *core.Topic {

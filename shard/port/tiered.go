@@ -9,7 +9,7 @@ import (
 // together with its target, the groups topic together with the first tiered topic, and the transaction
 // coordinators never.
 func (p *Partition) Tiered() bool {
-	if !p.Shard.HasLevel(core.LevelTiering) || p.Topic.Name == core.TransactionsTopic {
+	if !p.Shard.HasView() || p.Topic.Name == core.TransactionsTopic {
 		return false
 	}
 	if p.Topic.Name == core.GroupsTopic {

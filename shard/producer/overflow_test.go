@@ -135,31 +135,6 @@ func TestDeadLetterProducersOutlastFloods(t *testing.T) {
 	}
 }
 
-// levelView is a view that has only a feature level.
-type levelView struct {
-	core.View
-	level core.Level
-}
-
-func (v levelView) Level() core.Level { return v.level }
-
-func TestTheOverflowIsStoredOnlyOnceTheUpgradeIsFinalized(t *testing.T) {
-	committed := Table{Shard: new(port.Shard)}
-	committed.Shard.Ports.View = func() core.View { return levelView{level: core.LevelProgress} }
-	flood(&committed, 0, core.ProducersPerPartitionMax+1, 0)
-	state := committed.AppendState(nil)
-	if want := 6 + core.ProducersPerPartitionMax*(storedProducerBytes+storedBatchBytes); len(state) != want {
-		t.Errorf("the snapshot has %d bytes, want the %d that release 0.8 writes", len(state), want)
-	}
-	var serving Table
-	if err := serving.Restore(state); err != nil {
-		t.Fatal(err)
-	}
-	if serving.CopyFrom(&committed); !isDuplicate(&serving, produced(0, 0, 0, 1)) {
-		t.Error("a new leader has forgotten a producer that it knew as a follower")
-	}
-}
-
 func TestTheOverflowKeepsItsFormat(t *testing.T) {
 	const golden = "0001" + "00000000" + "0000012c" + // an empty table, and the clock
 		"09" + "07" + "02" + "02" + "00030a" + "0301c801" + // a client's producer

@@ -45,7 +45,7 @@ func (t *Table) AppendState(b []byte) []byte {
 			b = binary.BigEndian.AppendUint64(b, uint64(batch.offset))
 		}
 	}
-	if t.overflow != nil && (t.Shard == nil || t.Shard.HasLevel(core.LevelIntegrity)) {
+	if t.overflow != nil {
 		b = t.overflow.append(b)
 	}
 	return b

@@ -13,7 +13,7 @@ import (
 
 // A consumer that starts at the latest message can't know that a partition is newer than its group. So when a topic
 // grows, its first partitions mark their groups in the added ones (ADR 17). Each of them stores the partition count
-// up to which that is done, and a new leader continues from there. All of this needs core.LevelIntegrity.
+// up to which that is done, and a new leader continues from there.
 
 const (
 	// addedMark is stored as the last epoch of a group that had an offset in the topic before the partition was
@@ -71,7 +71,7 @@ func (m *Shard) FindAddedPartitions() {
 // partitions returns the topic's partitions, or nil if the starter has nothing to do now.
 func (s *groupStarter) partitions() []core.TopicPartition {
 	cs := s.log
-	if cs.Number >= StartersMax || s.busy || s.stopped || cs.shard.Stopping || !cs.shard.HasLevel(core.LevelIntegrity) {
+	if cs.Number >= StartersMax || s.busy || s.stopped || cs.shard.Stopping || !cs.shard.HasView() {
 		return nil
 	}
 	if t := cs.shard.Ports.View().TopicByID(cs.Topic.ID); t != nil && len(t.Partitions) > len(cs.Topic.Partitions) {

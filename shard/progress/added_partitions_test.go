@@ -114,24 +114,6 @@ func TestAnAddedPartitionIsMarkedAfterACrash(t *testing.T) {
 	g.wantStart(1, 0)
 }
 
-func TestAddedPartitionsAreMarkedOnlyFromTheirFeatureLevelOn(t *testing.T) {
-	shardtest.SingleBrokerOnly(t, "it replaces the shard's view")
-	g, level := newGrowingTopic(t, 1), core.LevelProgress
-	for _, m := range g.Machines {
-		m.Ports.View = func() core.View { return queuetest.OlderView(g.View, level) }
-	}
-	g.commit(0)
-	g.add()
-	if count := g.Owner(g.id(0)).Parts(g.id(0)).Offsets.Table.PartitionCount(); count != 0 {
-		t.Errorf("%v has stored the partition count %d", level, count)
-	}
-	level = core.LevelIntegrity
-	g.Create("other", 1) // a new view, as after finalizing
-	g.add()
-	g.wantStart(1, -1)
-	g.wantStart(2, 0)
-}
-
 func TestLeavingATopicForgetsTheStartInAnAddedPartition(t *testing.T) {
 	g := newGrowingTopic(t, 1)
 	g.commit(0)

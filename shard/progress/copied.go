@@ -3,7 +3,6 @@ package progress
 import (
 	"math"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
@@ -16,17 +15,17 @@ const copiedMark = math.MinInt32 + 2
 
 // markCopy marks a seek if it is a copy.
 func (cs *Log) markCopy(e *offsetstate.Entry) {
-	if e.LastEpoch == 0 && cs.shard.HasLevel(core.LevelIntegrity) {
+	if e.LastEpoch == 0 {
 		e.LastEpoch = copiedMark
 	}
 }
 
-// reportedEpoch returns a stored last epoch as clients see it. Once copies have marks, it is 0 only for them.
+// reportedEpoch returns a stored last epoch as clients see it. It is 0 only for copies.
 func (cs *Log) reportedEpoch(stored int32) int32 {
-	switch {
-	case stored == copiedMark:
+	switch stored {
+	case copiedMark:
 		return 0
-	case stored == 0 && cs.shard.HasLevel(core.LevelIntegrity):
+	case 0:
 		return -1
 	}
 	return max(stored, -1)

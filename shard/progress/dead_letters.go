@@ -119,7 +119,7 @@ func (cs *Log) describeDeadLetters(from int64) *proto.DescribeDeadLettersRespons
 		Replayed:  uint64(marks.Count(proto.DeadLetterStateReplayed, start, end)),
 		Discarded: uint64(marks.Count(proto.DeadLetterStateDiscarded, start, end)),
 		Ranges:    slices.Clone(listed[:min(len(listed), describeRangesMax)]), More: len(listed) > describeRangesMax,
-		CanMark: cs.shard.HasLevel(core.LevelJobs), ReplayGroups: groups[:min(len(groups), replayGroupsMax)]}
+		CanMark: true, ReplayGroups: groups[:min(len(groups), replayGroupsMax)]}
 	d.Waiting = uint64(max(0, end-start)) - d.Replayed - d.Discarded
 	return d
 }

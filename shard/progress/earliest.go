@@ -18,9 +18,7 @@ func (cs *Log) markReset(e *offsetstate.Entry) {
 	if at != cs.Replica.LogStartOffset() || at >= cs.HighWatermark() || e.LastEpoch >= 0 || cs.Table.Window(e.Group) != nil {
 		return
 	}
-	if cs.shard.HasLevel(core.LevelRecovery) {
-		e.LastEpoch = earliestMark
-	}
+	e.LastEpoch = earliestMark
 }
 
 // position returns a group's state as clients see it. A marked group is at the current log start.

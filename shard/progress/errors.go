@@ -7,10 +7,9 @@ import (
 )
 
 var (
-	// Reactors refuse transactions until the feature level is finalized, so a shard that sees one
-	// earlier has outdated metadata.
+	// ErrNoTransactions means that this node's metadata is missing or out of date.
 	ErrNoTransactions = &proto.Error{Code: proto.CodePartitionUnavailable,
-		Text: "this node does not know of any transactions yet: try again, and check that pulsectl upgrade finalize has been run"}
+		Text: "this node does not know of any transactions yet: try again"}
 	errIntentsOpen = &proto.Error{Code: proto.CodePartitionUnavailable,
 		Text: "an open transaction has committed offsets or acked jobs for the group in this partition: try again when it has ended"}
 	ErrLeasesEnded = &proto.Error{Code: proto.CodeLeaseLost,

@@ -3,7 +3,6 @@ package progress
 import (
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -47,9 +46,8 @@ func (x *expiry) Expire() {
 	m := x.shard
 	x.rpc.Cancel()
 	x.asking = nil
-	view := m.Ports.View()
 	for range expiryEntriesMax {
-		if x.log >= len(m.logs) || m.Stopping || view == nil || view.Level() < core.LevelRecovery {
+		if x.log >= len(m.logs) || m.Stopping || !m.HasView() {
 			if x.shard, x.log, x.entry = nil, 0, 0; len(m.logs) > 0 && !m.Stopping {
 				x.start(m)
 			}

@@ -94,7 +94,7 @@ func (cs *Log) AdmitIntent(e *offsetstate.Entry) *proto.Error {
 		return ErrOverloaded
 	case e == nil:
 		return nil
-	case !cs.Shard.HasLevel(core.LevelTransactions):
+	case !cs.Shard.HasView():
 		return ErrNoTransactions
 	case !e.Intent.Producer.ID.Transactional():
 		return proto.CodeUnknownTransaction.Errorf("producer ID %d does not belong to a transactional ID",

@@ -18,10 +18,10 @@ const (
 	// QueueReset resets or deletes a queue group's offset.
 	QueueReset
 	// CommitBeforeLoss is a commit that the coordinator accepted before the partition lost history. The offset may
-	// now belong to a message that the group has not seen, so the partition may lower it. It needs core.LevelRecovery.
+	// now belong to a message that the group has not seen, so the partition may lower it.
 	CommitBeforeLoss
 	// PartitionAdded says that the group had an offset in the topic before the partition existed. It comes from
-	// an older partition, and needs core.LevelIntegrity.
+	// an older partition.
 	PartitionAdded
 )
 

@@ -49,7 +49,7 @@ func (m *Shard) ListOffsets(r *mail.Message, unopened []core.PartitionID) {
 }
 
 // ClaimOnly is the body of a mail.MessageGetStableOffset whose client has not asked for a stable offset. The request
-// then waits for a staged offset only if it has to claim the partition. It needs core.LevelIntegrity.
+// then waits for a staged offset only if it has to claim the partition.
 const ClaimOnly = 1
 
 // GetOffset responds with a group's committed offset.

@@ -59,7 +59,7 @@ func (s *groupStarter) proceed() {
 		return
 	}
 	for partitions, table := p.topicPartitions(), &p.Offsets.Table; s.next < len(partitions); s.advance() {
-		if len(s.groups) == 0 && p.shard.levelEnabled(core.LevelJobs) {
+		if len(s.groups) == 0 {
 			s.groups = table.QueueNames()
 		}
 		if len(s.groups) == 0 {

@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -40,8 +39,7 @@ func (q *queueGroup) attemptsBelow() int {
 // the waiting jobs would use up their attempts.
 func (q *queueGroup) noteBreaker(open bool) {
 	q.breaker.open = open
-	if open == q.breaker.stored || !q.started() || q.partition.Retired || q.shard().Stopping ||
-		!q.shard().levelEnabled(core.LevelWindows) {
+	if open == q.breaker.stored || !q.started() || q.partition.Retired || q.shard().Stopping {
 		return
 	}
 	op := window.Op{Kind: window.CloseBreaker}

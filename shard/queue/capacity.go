@@ -85,7 +85,7 @@ func (m *Shard) PublishJobs() {
 
 // makeSparse converts the windows of a group that started before core.LevelJobs.
 func (q *queueGroup) makeSparse() {
-	if !q.levels[0].window.Sparse && !q.storing.sparse && q.shard().levelEnabled(core.LevelJobs) {
+	if !q.levels[0].window.Sparse && !q.storing.sparse {
 		q.storing.sparse = true
 		q.levels[0].add(window.Op{Kind: window.MakeSparse, Next: int64(q.partition.partitionCount())})
 	}

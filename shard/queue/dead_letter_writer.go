@@ -314,10 +314,7 @@ func (b *deadLetterWriter) compose() {
 	to := target.Partitions[int(p.Number)%len(target.Partitions)].ID
 	origin := deadletter.Origin{Topic: p.Topic.Name, Partition: uint32(p.Number), Group: b.group,
 		OwnTarget: target.Name != p.Topic.Config.Queue.DeadLetterTopic}
-	batches, now, bytesMax := b.read.Slices, m.WallMillis(), int(target.Config.MessageBytesMax)
-	if m.levelEnabled(core.LevelJobs) { // older nodes enforce the dead-letter topic's limit
-		bytesMax = core.BatchBytesMax
-	}
+	batches, now := b.read.Slices, m.WallMillis()
 	failures := make([]deadletter.Failure, 0, len(b.records))
 	for i, r := range b.records {
 		if i > 0 && (r.Sequence != b.records[i-1].Sequence+1 || b.trimmed(&r)) {
@@ -328,7 +325,7 @@ func (b *deadLetterWriter) compose() {
 	}
 	var made deadletter.Result
 	build := func() {
-		made = b.composer.Compose(batches, origin, failures, now, bytesMax)
+		made = b.composer.Compose(batches, origin, failures, now, core.BatchBytesMax)
 		made.Batch = bytes.Clone(made.Batch)
 	}
 	b.state = deadLetterComposing

@@ -12,7 +12,6 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
-	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -472,46 +471,4 @@ func (a *askedSource) Pending(list []window.DeadLetteringRecord, number uint64,
 	most int) []window.DeadLetteringRecord {
 	*a.asked++
 	return a.fakeSource.Pending(list, number, most)
-}
-
-// Below LevelJobs, a large record is skipped. A power loss undoes that decision, and
-// then the size limit is raised. The record must now be dead-lettered, and must not be mistaken for
-// a duplicate because of the records that failed after it.
-func TestSkippedRecordIsDeadLetteredAfterTheLimitIsRaised(t *testing.T) {
-	shardtest.SingleBrokerOnly(t, "a cluster's Raft member would replace the older view")
-	n := shardtest.New(t, 2)
-	dead := n.Create("dead", 1, "max.message.bytes", "1KiB").Partitions[0].ID
-	id := n.Create("t", 1, "dead.letter.topic", "dead").Partitions[0].ID
-	for _, value := range []int{10, 4 << 10, 10} {
-		if a := n.One(n.ProduceRequest(id,
-			shardtest.BatchSpec{Records: 1, Value: value, Producer: -1})); a.Err != nil {
-			t.Fatal(a.Err)
-		}
-	}
-	n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, core.LevelMirroring) }
-	before := deadLetteringWindow(n, id, window.New(0, 1))
-	before.die(0, 1, 2)
-	n.RunUntilIdle()
-	if before.laidOps != 2 || before.ops[1].Kind != window.MarkDead {
-		t.Fatalf("ended are %+v", before.ops)
-	}
-	shardtest.PowerLoss(n)
-	if a := n.Admin(&proto.AlterTopicRequest{Name: "dead",
-		Set: []proto.TopicConfig{{Key: "max.message.bytes", Value: "1MiB"}}}); a.Err != nil {
-		t.Fatal(a.Err)
-	}
-	d := deadLetteringWindow(n, id, before.w)
-	d.b.Schedule()
-	wait(n, d, 3)
-	var got []int64
-	for _, r := range n.ReadAll(dead) {
-		p, err := deadletter.ParseProvenance(r.Headers)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got = append(got, p.Offset)
-	}
-	if !slices.Equal(got, []int64{0, 1, 2}) {
-		t.Errorf("letters of %v", got)
-	}
 }

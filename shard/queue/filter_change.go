@@ -40,8 +40,7 @@ func (q *queueGroup) loadFilters() {
 func (q *queueGroup) syncFilters() {
 	p, h := q.partition, &q.filter.history
 	list, drops := h.list, false
-	stores := q.started() && !p.Retired && !p.shard.Stopping && !p.Topic.Config.Mirror &&
-		p.shard.levelEnabled(core.LevelOperations)
+	stores := q.started() && !p.Retired && !p.shard.Stopping && !p.Topic.Config.Mirror && p.shard.view() != nil
 	if stores {
 		list = q.changedFilters()
 		// The setting stays after a drop. Dropping again would skip the dead jobs that were requeued since.
@@ -129,7 +128,7 @@ func (q *queueGroup) hasReachedJob() bool {
 
 // needsEmptyFilter reports whether a group without a filter or a history should store emptyFilter.
 func (q *queueGroup) needsEmptyFilter() bool {
-	return q.shard().levelEnabled(core.LevelProgress) && !q.partition.Topic.Config.Mirror && q.hasReachedJob()
+	return !q.partition.Topic.Config.Mirror && q.hasReachedJob()
 }
 
 // addEmptyFilter stores emptyFilter in the same entry as the group's first job. It returns how many bytes that adds.

@@ -173,25 +173,16 @@ func TestDroppingTheBacklogMakesRoomForAFilter(t *testing.T) {
 
 func TestFirstFilterKeepsTheBacklogOfALeaderlessPartition(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "it replaces the shard's view")
-	for _, level := range []core.Level{core.LevelProgress, core.LevelHandover} {
-		n, id, w := idleQueue(t, "")
-		n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, level) }
-		backlog := strings.Repeat("a", 3000)
-		queuetest.Produce(n, id, proto.CodecNone, backlog)
-		queuetest.FailJobs(n, id, 0, 1)
-		before := n.View
-		n.Owner(id).Ports.View = func() core.View { return before } // only the next leader sees the filter
-		if level < core.LevelProgress {
-			if stored := n.Owner(id).Parts(id).Offsets.Table.Window("g").Filters; len(stored) > 0 {
-				t.Errorf("%v has stored the filters %v", level, stored)
-			}
-			w.Wait(time.Second) // the upgrade takes effect
-		}
-		alter(n, "filter=key=b")
-		shardtest.PowerLoss(n)
-		queuetest.Produce(n, id, proto.CodecNone, "xb")
-		if got := runAll(w, backlog+"xb"); got['a'] != 2999 || got['b'] != 1 || got['x'] != 0 {
-			t.Errorf("after a job at %v: got %v, want 2999 a and 1 b", level, got)
-		}
+	n, id, w := idleQueue(t, "")
+	backlog := strings.Repeat("a", 3000)
+	queuetest.Produce(n, id, proto.CodecNone, backlog)
+	queuetest.FailJobs(n, id, 0, 1)
+	before := n.View
+	n.Owner(id).Ports.View = func() core.View { return before } // only the next leader sees the filter
+	alter(n, "filter=key=b")
+	shardtest.PowerLoss(n)
+	queuetest.Produce(n, id, proto.CodecNone, "xb")
+	if got := runAll(w, backlog+"xb"); got['a'] != 2999 || got['b'] != 1 || got['x'] != 0 {
+		t.Errorf("got %v, want 2999 a and 1 b", got)
 	}
 }

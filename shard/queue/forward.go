@@ -3,7 +3,6 @@ package queue
 import (
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -17,8 +16,7 @@ import (
 // reports whether it did.
 func (m *Shard) Forward(r *mail.Request, err *proto.Error) bool {
 	b, ok := r.Body.(*mail.Settle)
-	if !ok || !b.Forward || err.Code != proto.CodeNotLeader || m.Stopping || !m.CanSendRPC() ||
-		!m.levelEnabled(core.LevelHandover) {
+	if !ok || !b.Forward || err.Code != proto.CodeNotLeader || m.Stopping || !m.CanSendRPC() {
 		return false
 	}
 	request, code := *r, proto.CodeNotLeader // the code stays if no leader responds

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -16,7 +15,7 @@ import (
 // storeLease queues the op that stores an extended lease, and reports whether it needs one.
 func (v *level) storeLease(member string, r *proto.SettledRange) bool {
 	m := v.queue.shard()
-	if r.FencingToken == 0 || !m.levelEnabled(core.LevelJobs) {
+	if r.FencingToken == 0 {
 		return false
 	}
 	info, _ := v.window.Find(r.BaseOffset, nil)

@@ -35,7 +35,7 @@ type handoverSender struct {
 // HandOver sends the next leader the state of a drained partition that is about to stop serving. queues is
 // nil if it has no queue groups. If stopping is set, this node is about to exit.
 func (m *Shard) HandOver(p *port.Partition, queues *Partition, epoch core.LeaderEpoch, stopping bool) {
-	if m.Stopping || !m.levelEnabled(core.LevelHandover) {
+	if m.Stopping {
 		return
 	}
 	var sections []handover.Section

@@ -75,7 +75,7 @@ func (q *queueGroup) checkImport(m *proto.ImportJobsRequest) *proto.Error {
 	switch owner := q.header().Owner; {
 	case !p.Topic.Config.Mirror:
 		return mail.NotMirror(p.Topic)
-	case m.Archived != nil && p.Topic.Config.MirrorState.Source == "" && archive.FollowsRetention(&p.Topic.Config, p): // a restore
+	case m.Archived != nil && p.Topic.Config.MirrorState.Source == "" && archive.FollowsRetention(&p.Topic.Config): // a restore
 		return proto.CodeInvalidRequest.Errorf("topic %s has retention.unfinished=delete, which would delete its archived dead jobs right after the restore: delete the topic, and restore it with pulsectl 0.6 or later",
 			p.Topic.Name)
 	case m.OwnerEpoch != owner:
@@ -175,8 +175,7 @@ func (w *jobImport) addRange(r *proto.JobRange) {
 		add(window.Op{Kind: window.MarkDead, Reason: window.Reason(r.Reason), Text: string(r.Text)})
 		return
 	}
-	op := window.Op{Kind: window.Fail, Attempts: r.Attempts, Text: string(r.Text),
-		SharesText: w.queue.shard().levelEnabled(core.LevelProgress)}
+	op := window.Op{Kind: window.Fail, Attempts: r.Attempts, Text: string(r.Text), SharesText: true}
 	if now := w.queue.shard().WallMillis(); r.UntilMs > now {
 		op.Time = w.queue.delayTime() + min(r.UntilMs-now, importDelayMax)
 	}

@@ -43,13 +43,10 @@ func (q *queueGroup) requestTurn() {
 	}
 }
 
-// message returns a request to the group's coordinator, or nil if there is none that understands it.
+// message returns a request to the group's coordinator, or nil if there is none.
 func (t *isolationTurn) message() *mail.Message {
-	q, m := t.queue, t.queue.shard()
-	if !m.levelEnabled(core.LevelJobs) {
-		return nil
-	}
-	groups := m.view().TopicByName(core.GroupsTopic)
+	q := t.queue
+	groups := q.shard().groupsTopic()
 	if groups == nil {
 		return nil
 	}

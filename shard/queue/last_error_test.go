@@ -7,7 +7,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -49,15 +48,5 @@ func TestJobsKeepTheirLastErrorInAnOutage(t *testing.T) {
 	shardtest.ProduceN(n, id, 50, 100, 1)
 	if kept := keptErrors(n, id, 5000); kept != 5000 {
 		t.Errorf("%d of 5000 jobs have kept their last error", kept)
-	}
-}
-
-func TestSharedErrorsWaitForTheirFeatureLevel(t *testing.T) {
-	shardtest.SingleBrokerOnly(t, "it replaces the shard's view")
-	n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "1h", "queue.window.max", "5000")
-	shardtest.ProduceN(n, id, 50, 100, 1)
-	n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, core.LevelHandover) }
-	if kept, want := keptErrors(n, id, 5000), 512<<10/(16+256); kept != want {
-		t.Errorf("%d jobs have kept their last error, want %d, as on a replica that runs release 0.7", kept, want)
 	}
 }

@@ -142,9 +142,7 @@ func (p *Partition) beginGroup(b *mail.Lease, done progress.WaiterFunc) {
 	op := window.Op{Kind: window.Begin, Base: start, Next: start,
 		Identity: p.queueIdentity(b.Group)}
 	body := op.Append(header.Append(nil), 0)
-	if p.shard.levelEnabled(core.LevelJobs) {
-		body = (&window.Op{Kind: window.MakeSparse, Next: int64(p.partitionCount())}).Append(body, start)
-	}
+	body = (&window.Op{Kind: window.MakeSparse, Next: int64(p.partitionCount())}).Append(body, start)
 	w := progress.Write{Entry: offsetstate.Entry{Kind: offsetstate.Queue, Group: b.Group, Epoch: b.Owner, Queue: body}}
 	w.Growth, w.WindowGrowth = p.Offsets.Table.QueueGrowth(b.Group)
 	w.Waiter = done

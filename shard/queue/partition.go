@@ -45,9 +45,8 @@ type Partition struct {
 	earlyEnd    core.Offset // uncommitted jobs below this offset may be leased
 	leasedEarly bool        // this turn's ops lease an uncommitted job
 
-	settingsEpoch uint64     // the metadata epoch of the groups' current settings
-	level         core.Level // the feature level at that epoch
-	appending     int64      // during BatchAppended, the offsets of the batch
+	settingsEpoch uint64 // the metadata epoch of the groups' current settings
+	appending     int64  // during BatchAppended, the offsets of the batch
 }
 
 // NewPartition creates the queue state of the partition that the committed offsets belong to.
@@ -147,7 +146,7 @@ func (p *Partition) Resume(group string) {
 // A worker that has left must have its leases ended here, because the next leader doesn't know that it left.
 func (p *Partition) Drained() bool {
 	if p.archiver != nil && p.archiver.HoldsDrain() {
-		return false // before core.LevelIntegrity, the jobs would be requeued, and also stay dead
+		return false
 	}
 	return len(p.dirty) == 0 && p.writing == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
 		return q.permits.outstanding() || slices.ContainsFunc(q.workers.consumers, (*consumer).gone) ||

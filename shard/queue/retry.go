@@ -18,15 +18,15 @@ func (q *queueGroup) delayTime() int64 { return q.clock.At(q.shard().Now) }
 
 // retry queues the state changes (ops) that retry nacked jobs with attempts left.
 func (v *level) retry(base, end int64, r *proto.SettledRange) {
-	m, policy, topic := v.queue.shard(), &v.queue.settings.Retry, v.queue.config()
+	policy, topic := &v.queue.settings.Retry, v.queue.config()
 	delay, jitter := int64(r.DelayMs), int64(0)
 	if delay == 0 {
 		delay = policy.Backoff(topic).After(int(r.Attempt)).Milliseconds()
 		jitter = max(0, min(delay*int64(policy.JitterPercent(topic))/100, jitteredMax-delay))
 	}
 	op := window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt)}
-	if v.window.Sparse || (r.Reason != "" || v.window.HasLastErrors()) && m.levelEnabled(core.LevelSafeguards) {
-		op.SharesText = m.levelEnabled(core.LevelProgress)
+	if v.window.Sparse || r.Reason != "" || v.window.HasLastErrors() {
+		op.SharesText = true
 		if op.Kind, op.Text = window.Fail, r.Reason; len(op.Text) > topic.ErrorBytesMax {
 			op.Text = strings.ToValidUTF8(op.Text[:topic.ErrorBytesMax], "") + "…"
 		}

@@ -40,7 +40,7 @@ func (q *queueGroup) recoverLeases() {
 	q.dropRollCall()
 	m := q.shard()
 	var hold time.Duration
-	if m.levelEnabled(core.LevelIntegrity) && m.view().TopicByName(core.GroupsTopic) != nil {
+	if m.groupsTopic() != nil {
 		// A worker gives up a job when its lease ends, but it may have asked for a longer lease than the topic's.
 		hold = min(max(q.config().AckTimeout, disconnectGrace), workerReturnMax)
 	}

@@ -197,8 +197,7 @@ func (s *scanner) wants(offset int64) bool {
 // compact makes room in a full window that has nothing to deliver, so that waiting records don't
 // block other keys.
 func (v *level) compact() {
-	if w := v.window; w.Ready() == 0 && v.queue.shard().levelEnabled(core.LevelWindows) &&
-		w.TakeCompaction() {
+	if w := v.window; w.Ready() == 0 && w.TakeCompaction() {
 		v.add(window.Op{Kind: window.Compact})
 	}
 }

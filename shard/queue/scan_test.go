@@ -6,9 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 	"github.com/pulsemq/pulsemq/shard/queue/queuetest"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -159,37 +161,26 @@ func TestFailingKeyDoesNotBlockOthersBeyondTheWindow(t *testing.T) {
 	w.WantState(321, 321, 0, 0, 0, 0)
 }
 
-// A window changes its format only when the feature level allows that.
-func TestWindowsAreCompactedOnlyAtTheirFeatureLevel(t *testing.T) {
-	for _, c := range []struct {
-		order string
-		level core.Level
-	}{{"key", core.LevelWindows}, {"key", core.LevelJobs}, {"none", core.LevelJobs}} {
+// Releases before 0.4 started a group with a dense window, in which no job can get far ahead of the oldest.
+func TestADenseWindowIsMadeSparse(t *testing.T) {
+	for _, order := range []string{"key", "none"} {
 		n, id := shardtest.NewQueue(t, 0, "queue.window.max", "20")
-		alter(n, "order="+c.order)
+		alter(n, "order="+order)
 		queuetest.Produce(n, id, proto.CodecNone, strings.Repeat(".", 50))
-		ports := &n.Owner(id).Parts(id).Shard.Ports
-		newest := ports.View()
-		publish := func(level core.Level) {
-			view := queuetest.OlderView(newest, level)
-			ports.View = func() core.View { return view }
-			if shardtest.Clustered() {
-				ports.Members.Publish(view)
-			}
+		offsets, header := n.Owner(id).Parts(id).Offsets, window.Header{Owner: 1}
+		begin := progress.Write{Entry: offsetstate.Entry{Kind: offsetstate.Queue, Group: "g", Epoch: 1,
+			Queue: (&window.Op{Kind: window.Begin, Identity: 1}).Append(header.Append(nil), 0)}}
+		begin.Growth, begin.WindowGrowth = offsets.Table.QueueGrowth("g")
+		begin.Waiter = progress.WaiterFunc(func(offsetstate.Outcome, *proto.Error) {})
+		offsets.Write(&begin)
+		n.RunUntilIdle()
+		if offsets.Table.Window("g").Sparse {
+			t.Fatalf("order=%s: the window is sparse before any worker has used it", order)
 		}
-		publish(core.LevelQueues)
 		w := n.Worker(id, 1)
 		w.Lease(0)
-		if passed := len(ackAll(w, w.Credit(99)[1:])); passed != 19 {
-			t.Fatalf("%v: %d records have passed the first", c, passed)
-		}
-		publish(c.level)
-		// No time may pass, because a cluster's Raft member would then publish its own view again.
-		if passed := len(ackAll(w, w.Credit(1))); passed != 30 {
-			t.Fatalf("%v: %d more have passed it since the upgrade is final", c, passed)
-		}
-		if sparse := n.Owner(id).Parts(id).Offsets.Table.Window("g").Sparse; sparse != (c.level == core.LevelJobs) {
-			t.Fatalf("%v: sparse is %v", c, sparse)
+		if passed := len(ackAll(w, w.Credit(99)[1:])); passed != 49 || !offsets.Table.Window("g").Sparse {
+			t.Errorf("order=%s: %d jobs have passed the first, want 49 and a sparse window", order, passed)
 		}
 	}
 }

@@ -20,10 +20,12 @@ func (m *Shard) view() core.View {
 	return m.Ports.View()
 }
 
-// levelEnabled reports whether the formats of a feature level may be stored.
-func (m *Shard) levelEnabled(level core.Level) bool {
-	view := m.view()
-	return view != nil && view.Level() >= level
+// groupsTopic returns the topic of the group coordinators, or nil if this node doesn't know of one yet.
+func (m *Shard) groupsTopic() *core.Topic {
+	if view := m.view(); view != nil {
+		return view.TopicByName(core.GroupsTopic)
+	}
+	return nil
 }
 
 func (m *Shard) settingsOf(group string) core.QueueGroupConfig {
@@ -74,17 +76,17 @@ func (p *Partition) refreshSettings() {
 	if view == nil || view.Epoch() == p.settingsEpoch {
 		return
 	}
-	upgraded := view.Level() != p.level
-	p.settingsEpoch, p.level = view.Epoch(), view.Level()
+	isFirst := p.settingsEpoch == 0
+	p.settingsEpoch = view.Epoch()
 	p.starter.proceed()
 	for _, q := range p.list {
 		q.configure(p.shard.settingsOf(q.name))
 		q.syncFilters()
-		if upgraded {
-			q.enqueue() // a full window may be compacted or made sparse now
+		if isFirst {
+			q.enqueue()
 		}
 	}
-	if upgraded && p.archiver != nil {
+	if isFirst && p.archiver != nil {
 		p.archiver.LogAdvanced() // archived jobs may expire now
 	}
 	if p.awaitsView {

@@ -31,7 +31,7 @@ type archiveWait struct {
 // records below an offset.
 func (s *session) awaitsArchive(to int64) bool {
 	w, view := &s.archive, s.Shard.Ports.View()
-	if to == 0 || to == w.flushed || view.Level() < core.LevelRecovery {
+	if to == 0 || to == w.flushed {
 		w.end(to)
 		return false
 	}

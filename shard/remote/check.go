@@ -27,7 +27,7 @@ func (p *Part) takeOver() {
 // storeFence records the fence in the manifest, which also stops every replica from offloading. If the
 // log is busy, its next entry causes another attempt.
 func (p *Part) storeFence() {
-	if p.isGroups() && !p.Shard.HasLevel(core.LevelProgress) || !p.manifestApplied() || p.Manifest != nil && p.Manifest.Fenced {
+	if !p.manifestApplied() || p.Manifest != nil && p.Manifest.Fenced {
 		return
 	}
 	m := p.Manifest.Clone()

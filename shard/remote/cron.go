@@ -1,9 +1,6 @@
 package remote
 
-import (
-	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/port"
-)
+import "github.com/pulsemq/pulsemq/shard/port"
 
 // A restore brings back a topic that is not tiered with its settings, so it must also bring back its cron schedules.
 // The topic's delayed messages are in the same log, but stay out of the bucket like its other messages. Such a
@@ -11,7 +8,7 @@ import (
 
 // uploadsOnlyCron reports whether the partition needs such restore points.
 func (p *Part) uploadsOnlyCron() bool {
-	return p.isSchedule() && p.Shard.RemoteMode() != port.RemoteUnused && p.Shard.HasLevel(core.LevelProgress) &&
+	return p.isSchedule() && p.Shard.RemoteMode() != port.RemoteUnused && p.Shard.HasView() &&
 		p.host.HasCronSchedules() && !p.Tiered()
 }
 

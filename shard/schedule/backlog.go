@@ -28,7 +28,7 @@ func (w *writer) extraEntries(target *core.Topic) int {
 
 // spill writes one index if the outbox is too long.
 func (o *outbox) spill(target *core.Topic) {
-	if o.extraEntries(target) <= spillExtra || o.Shard.Ports.View().Level() < core.LevelJobs {
+	if o.extraEntries(target) <= spillExtra {
 		return
 	}
 	backlog := o.longestBacklog()

@@ -47,24 +47,12 @@ func cancelAll(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *prot
 		return proto.CodeInvalidRequest.Errorf("a request to cancel all messages cannot also list keys or IDs (%d given)",
 			len(matches))
 	}
-	if err := requireLevel(w, core.LevelSafeguards, "canceling all scheduled messages"); err != nil {
-		return err
-	}
 	if w.table.Cancels.Bytes+state.CancelBytesExtra > cancelBytesMax {
 		return errCancels
 	}
 	var ops state.Ops
 	ops.CancelAll(w.Replica.LogEndOffset())
 	return submit(w, r, ops, &proto.CancelScheduledResponse{})
-}
-
-// requireLevel rejects a feature that an earlier release could not read, until the upgrade is final.
-func requireLevel(w *writer, level core.Level, feature string) *proto.Error {
-	if w.Shard.HasLevel(level) {
-		return nil
-	}
-	return proto.CodeInvalidRequest.Errorf("%s needs feature %v: run pulsectl upgrade finalize first",
-		feature, level)
 }
 
 func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.Error {
@@ -78,11 +66,6 @@ func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.E
 		ops.Set(proto.RecurringSchedule{Name: s.Name}, true)
 		return submit(w, &r, ops,
 			&proto.AlterScheduleResponse{Existed: w.table.Schedule(s.Name) != nil, NextDueMs: -1})
-	}
-	if syntax := cron.NewSyntax(s.Cron); syntax != "" {
-		if err := requireLevel(w, core.LevelSafeguards, syntax); err != nil {
-			return err
-		}
 	}
 	job := &parseJob{text: s.Cron, zone: s.TimeZone, parse: parserFor(&s, w.table.Schedule(s.Name))}
 	job.done = func(e *cron.Expression, err error) {

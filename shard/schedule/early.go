@@ -22,24 +22,19 @@ import (
 type earlyDelivery struct {
 	proto.EarlyDelivery
 	deliver bool // otherwise the message is only canceled
-	exact   bool // the due time helps to identify the message, which is then canceled by its offset
 	matches int
 	found   message // a copy of the last match
 }
 
 // findEarly starts the search for a message.
 func (l *lister) findEarly(r *mail.Request, body *proto.CancelScheduledRequest) *proto.Error {
-	e, after := &earlyDelivery{EarlyDelivery: *cmp.Or(body.Deliver, body.One), deliver: body.Deliver != nil}, state.Start
+	e := &earlyDelivery{EarlyDelivery: *cmp.Or(body.Deliver, body.One), deliver: body.Deliver != nil}
 	size := len(e.Message.Value)
 	if body.All || len(body.Matches) > 0 || e.deliver && body.One != nil || size > proto.CancelBytesMax {
 		return proto.CodeInvalidRequest.Errorf("a request to deliver or cancel one message can have a key or ID of up to %d bytes, and cannot also cancel other messages",
 			proto.CancelBytesMax)
 	}
-	if err := requireLevel(l.writer, core.LevelOperations, "selecting a scheduled message by its due time"); err == nil {
-		e.exact, after = true, state.Position{Due: e.DueMs - 1, Offset: math.MaxInt64}
-	} else if size == 0 || !e.deliver {
-		return err
-	}
+	after := state.Position{Due: e.DueMs - 1, Offset: math.MaxInt64}
 	check := func(m message) bool { return e.check(m, &l.content) }
 	return l.push(r, &page{messagesMax: 1, early: e, check: check, runs: cursors{writer: l.writer, after: after}})
 }
@@ -47,7 +42,7 @@ func (l *lister) findEarly(r *mail.Request, body *proto.CancelScheduledRequest) 
 // check examines a message, and reports whether the search continues. It must rule out a second match.
 // An empty key or ID matches only the messages that have neither.
 func (e *earlyDelivery) check(m message, c *content) bool {
-	if e.exact && m.Due > e.DueMs {
+	if m.Due > e.DueMs {
 		return false
 	}
 	c.decode(m)
@@ -91,11 +86,7 @@ func (r *releaser) takeEarly(now int64) {
 			r.content.Timestamp = max(0, now)
 			r.stage.add(&r.content, state.LaneDelayed)
 		}
-		if e.exact {
-			r.change.ops.CancelOne(e.found.Offset)
-		} else {
-			r.change.ops.Cancel(e.Message, e.found.Offset+1)
-		}
+		r.change.ops.CancelOne(e.found.Offset)
 		response.Delivered, response.Canceled, r.change.request = e.deliver, !e.deliver, &p.request
 	}
 }

@@ -91,20 +91,6 @@ func TestTheDueTimeIdentifiesAMessageWithoutAUniqueKey(t *testing.T) {
 	}
 }
 
-func TestAnEarlyDeliveryNeedsAUniqueKeyUntilTheUpgradeIsFinal(t *testing.T) {
-	n := newNode(t, 4<<10, 1)
-	n.usePreviousLevel()
-	due := n.now() + time.Hour.Milliseconds()
-	for i, key := range []string{"", "shared", "shared", "unique"} {
-		n.schedule(record(key, key, proto.Attributes{DeliverAt: due + int64(i)}))
-	}
-	shardtest.WantCode(t, n.One(n.deliverEarly("", due)).Err, proto.CodeInvalidRequest)
-	shardtest.WantCode(t, n.One(n.deliverEarly("shared", due+2)).Err, proto.CodeInvalidRequest)
-	n.must(n.deliverEarly("unique", due+3))
-	same(t, "delivered early", n.delivered(), []string{"unique"})
-	same(t, "listed", n.listed(), []string{"", "shared", "shared"})
-}
-
 func TestCancelingOneMessageReportsWhetherItWasInTime(t *testing.T) {
 	for _, key := range []string{"shared", ""} {
 		n := newNode(t, 4<<10, 1)

@@ -57,7 +57,7 @@ func (im *importer) checkCancel() *proto.Error {
 func (im *importer) hasOwnMessages() bool {
 	target := im.target()
 	return target != nil && target.Config.Mirror && target.Config.MirrorState.Source != "" && !port.Demoted(target) &&
-		!im.table.Standby() && im.Replica.LogEndOffset() > 0 && im.Shard.HasLevel(core.LevelProgress)
+		!im.table.Standby() && im.Replica.LogEndOffset() > 0
 }
 
 // getsFirstSource reports whether an import is the first from a schedule topic, after imports that named the mirror's

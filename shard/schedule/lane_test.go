@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -82,19 +81,16 @@ func TestDelayedMessageStaysInTransitWhileCronRunsOvertakeIt(t *testing.T) {
 	}
 }
 
-// levelWithoutLanes is the metadata of a cluster that can still roll back to a release without lanes.
-type levelWithoutLanes struct{ core.View }
-
-func (levelWithoutLanes) Level() core.Level { return core.LevelRecovery - 1 }
-
-func TestCronRunsStayInOrderWhenAnUpgradeIsFinalized(t *testing.T) {
+func TestCronRunsStayInOrderWithBatchesFromBeforeLanes(t *testing.T) {
 	n := newNodeWithoutIDMemory(t)
-	ports := &n.Owner(n.id).Ports
 	n.schedule(record("", "waits", proto.Attributes{ID: []byte("a"), Delay: 1}))
-	for _, ports.View = range []func() core.View{func() core.View { return levelWithoutLanes{n.View} }, ports.View} {
+	for round := range 2 {
 		n.pass(time.Second)
 		n.pass(time.Second)
 		same(t, "delivered", n.delivered(), nil)
+		if round == 0 {
+			n.Owner(n.id).Parts(n.id).Scheduler.MixLanes()
+		}
 	}
 	n.setIDMemory(1 << 20)
 	n.pass(500 * time.Millisecond)

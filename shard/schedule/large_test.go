@@ -139,19 +139,3 @@ func TestAStalledDeliveryGivesUpItsMemory(t *testing.T) {
 		}
 	}
 }
-
-// previousLevel is the metadata of a cluster whose upgrade has not been finalized.
-type previousLevel struct{ core.View }
-
-func (previousLevel) Level() core.Level { return core.LevelOperations - 1 }
-
-func (n *node) usePreviousLevel() {
-	n.Owner(n.id).Ports.View = func() core.View { return previousLevel{n.View} }
-}
-
-func TestALargeMessageNeedsItsFeatureLevel(t *testing.T) {
-	n := newNode(t, 4<<20, 1, "max.message.bytes", "4MiB")
-	n.usePreviousLevel()
-	shardtest.WantCode(t, n.One(n.produceRequest(record("", largestValue(2<<20), after(time.Minute)))).Err,
-		proto.CodeBatchTooLarge)
-}

@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
@@ -51,10 +50,6 @@ func (w *writer) reserveLarge(c *content) *proto.Error {
 	size := c.batchBytes()
 	if size <= largeMessageBytes {
 		return nil
-	}
-	if err := requireLevel(w, core.LevelOperations, "a scheduled message above 1 MiB"); err != nil {
-		err.Code, err.Limit = proto.CodeBatchTooLarge, largeMessageBytes
-		return err
 	}
 	return w.Shard.Ledger.Reserve(ledger.Schedules, size, ledger.NewState)
 }

@@ -18,7 +18,7 @@ const (
 	sharedBytesMax = messageBytesMax - 1<<20
 	// blockBytesMax allows for the position that a block stores with the largest message.
 	blockBytesMax = messageBytesMax + 64
-	// A message above largeMessageBytes needs core.LevelOperations, and room in the shard's ledger.
+	// A message above largeMessageBytes needs room in the shard's ledger.
 	largeMessageBytes = 1 << 20
 
 	schedulesMax         = 1_000

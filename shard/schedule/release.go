@@ -71,7 +71,6 @@ func (r *releaser) run(target *core.Topic) {
 	}
 	now := r.Shard.WallMillis()
 	r.stage.partitions = uint32(len(target.Partitions))
-	r.stage.useLanes = r.Shard.Ports.View().Level() >= core.LevelRecovery
 	r.stage.skipStalled()
 	r.recurring.fire(&r.stage, now)
 	r.takeEarly(now)

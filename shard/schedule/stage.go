@@ -47,7 +47,6 @@ type stage struct {
 	*writer
 	outbox     *outbox
 	partitions uint32 // the topic's partition count
-	useLanes   bool   // the feature level allows lanes other than state.LaneMixed
 	batches    []stagedBatch
 	bytes      int
 	cutShort   bool   // more messages were due, but the time slice ended or the next one didn't fit
@@ -95,9 +94,6 @@ func (s *stage) skipStalled() {
 }
 
 func (s *stage) add(c *content, lane state.Lane) {
-	if !s.useLanes {
-		lane = state.LaneMixed
-	}
 	if len(s.batches) == 0 {
 		s.due = proto.ScheduledTransit{FromMs: c.Timestamp, ToMs: c.Timestamp}
 	}

@@ -315,7 +315,7 @@ func (n *Node) Create(name string, partitions uint32, settings ...string) *core.
 	n.T.Helper()
 	// Config has no jitter, so that tests can wait for an exact backoff. A cluster uses the built-in one instead.
 	if clustered && slices.Contains(settings, proto.TopicConfigQueueBackoffMs) &&
-		!slices.Contains(settings, proto.TopicConfigQueueBackoffJitterPercent) && n.View.Level() >= core.LevelSafeguards {
+		!slices.Contains(settings, proto.TopicConfigQueueBackoffJitterPercent) {
 		settings = append(slices.Clip(settings), proto.TopicConfigQueueBackoffJitterPercent, "0")
 	}
 	body := &proto.CreateTopicRequest{Name: name, Partitions: partitions}

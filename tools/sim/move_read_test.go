@@ -21,8 +21,6 @@ type moveScene struct {
 	*repairScene
 	from, to *world.Node
 	logStart int
-
-	previousLevel bool
 }
 
 // withMoveScenes runs a test on a log that a new replica reads entry by entry, and on a trimmed one that it
@@ -50,29 +48,7 @@ func withMoveScenes(t *testing.T, test func(*moveScene)) {
 	}
 }
 
-// withMoveScenesAtBothLevels also runs a test in a cluster whose leaders can't ask for lost offsets yet.
-func withMoveScenesAtBothLevels(t *testing.T, test func(*moveScene)) {
-	withMoveScenes(t, test)
-	t.Run("previous level", func(t *testing.T) {
-		withMoveScenes(t, func(s *moveScene) {
-			s.previousLevel = true
-			test(s)
-		})
-	})
-}
-
-type beforeIntegrity struct{ core.View }
-
-func (beforeIntegrity) Level() core.Level { return core.LevelIntegrity - 1 }
-
 func (s *moveScene) move() {
-	if s.previousLevel {
-		s.produce(1) // the partition has a leader
-		id := s.NewestView().TopicByName(s.topic.Name).Partitions[0].ID
-		ports := &s.from.Step.Parts(id).Partition.Shard.Ports
-		view := ports.View
-		ports.View = func() core.View { return beforeIntegrity{view()} }
-	}
 	s.call(s.to, &proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: s.topic.Name,
 		Replicas: []uint32{uint32(s.to.ID)}})
 }
@@ -104,7 +80,7 @@ func (s *moveScene) expectMoved(lost ...int) {
 			s.t.Errorf("the new replica has offset %d: %t, want %t", offset, has, want)
 		}
 	}
-	if got := s.count("a partition is moving without"); got != min(len(lost), 1) && !s.previousLevel {
+	if got := s.count("a partition is moving without"); got != min(len(lost), 1) {
 		s.t.Errorf("%d lines report a loss, and the lost offsets are %v", got, lost)
 	}
 }
@@ -118,7 +94,7 @@ func TestAMoveWaitsForTheEndOfAReadOutage(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withMoveScenesAtBothLevels(t, func(s *moveScene) {
+			withMoveScenes(t, func(s *moveScene) {
 				f := fault(s.locate(24))
 				f.Kind, f.Count = core.DiskRead, -1
 				s.Inject(s.from, &f)
@@ -135,7 +111,7 @@ func TestAMoveWaitsForTheEndOfAReadOutage(t *testing.T) {
 }
 
 func TestAMoveLosesOnlyTheMessagesInBadSectors(t *testing.T) {
-	withMoveScenesAtBothLevels(t, func(s *moveScene) {
+	withMoveScenes(t, func(s *moveScene) {
 		lost := []int{24, 27, 44}
 		var faults []*mem.Fault
 		for _, offset := range lost {
@@ -176,7 +152,7 @@ func (s *moveScene) quarantined(offset int) (found bool) {
 }
 
 func TestAMoveLosesOnlyCorruptMessages(t *testing.T) {
-	withMoveScenesAtBothLevels(t, func(s *moveScene) {
+	withMoveScenes(t, func(s *moveScene) {
 		lost := []int{24, 25, 44}
 		for _, offset := range lost {
 			s.corruptBatch(s.from, offset)
@@ -189,7 +165,7 @@ func TestAMoveLosesOnlyCorruptMessages(t *testing.T) {
 }
 
 func TestAMoveLosesOnlyTheMessagesOfAMissingSegment(t *testing.T) {
-	withMoveScenesAtBothLevels(t, func(s *moveScene) {
+	withMoveScenes(t, func(s *moveScene) {
 		missing, _ := s.locate(24)
 		var lost []int
 		for offset := s.logStart; offset < 45; offset++ {
@@ -201,9 +177,7 @@ func TestAMoveLosesOnlyTheMessagesOfAMissingSegment(t *testing.T) {
 		s.must(s.from.Files.Remove(missing))
 		s.start(s.from)
 		s.move()
-		if s.expectMoved(lost...); s.previousLevel && s.count("a replica move is waiting") != 1 {
-			s.t.Error("the move has not waited for the leader to find the same gap")
-		}
+		s.expectMoved(lost...)
 	})
 }
 

@@ -234,7 +234,6 @@ export interface DeadJobs {
 
 export interface DeadLetterTopic {
   discarded?: number;
-  maybe_replayed?: number;
   records: number;
   replayed?: number;
   sources: string[];
@@ -1043,7 +1042,6 @@ export interface Replayed {
   records: number;
   refused?: ReplayTarget[];
   repeats?: number;
-  singles?: number;
   targets: ReplayTarget[];
   topic: string;
   unchecked?: string;

@@ -89,20 +89,6 @@ func TestABatchThatLacksADeadJobReplacesNone(t *testing.T) {
 	wantDead(w, 3, 4, 6)
 }
 
-func TestDeadJobsAreArchivedOnceTheUpgradeIsFinalized(t *testing.T) {
-	shardtest.SingleBrokerOnly(t, "the test replaces the broker's view")
-	n, id := shardtest.NewQueue(t, 10, "retention.ms", "1m")
-	view := n.Owner(id).Ports.View
-	n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, core.LevelJobs) }
-	w := queuetest.FailJobs(n, id, 0, 10, 3)
-	passSlowly(n, 5*time.Minute)
-	queuetest.WantLogStart(n, id, "at level 9", 3)
-	n.Owner(id).Ports.View = view
-	passSlowly(n, 5*time.Minute)
-	queuetest.WantLogStart(n, id, "at level 10", 10)
-	wantDead(w, 3)
-}
-
 func TestAYoungerDeadJobKeepsItsOffset(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.ms", "10m")
 	queuetest.Produce(n, id, proto.CodecNone, "ab")

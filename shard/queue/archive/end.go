@@ -44,15 +44,14 @@ func (t *EndTask) StoppedBy(err *proto.Error) bool { return err != nil && err ==
 func (t *EndTask) Result() *proto.SettledResult { return t.result }
 
 // FollowsRetention reports whether the topic's settings delete archived jobs with their messages.
-// Release 0.5 kept these jobs, so they stay while the upgrade can be rolled back.
-func FollowsRetention(c *core.TopicConfig, host Host) bool {
-	return c.RetentionUnfinished == core.UnfinishedDelete && levelEnabled(host, core.LevelRecovery)
+func FollowsRetention(c *core.TopicConfig) bool {
+	return c.RetentionUnfinished == core.UnfinishedDelete
 }
 
-// expiresJobs is like FollowsRetention, except that a mirror follows its source.
+// expiresJobs is like FollowsRetention, except that a mirror follows its source. Nothing expires until there is a view.
 func (a *Archiver) expiresJobs() bool {
 	c := &a.partition.Topic.Config
-	return FollowsRetention(c, a.host) && !c.Mirror
+	return FollowsRetention(c) && !c.Mirror && a.host.View() != nil
 }
 
 // planExpiry returns the task that discards the archived jobs that retention has passed, or nil.
@@ -152,10 +151,8 @@ func (t *EndTask) endPage(page *jobPage, batch proto.Batch, at int64) {
 // planRequeue logs what replace will do once a numbered batch is stored, so that a crash between the two leaves no job
 // both requeued and dead. Nothing waits for the entry, because the batch commits after it.
 func (t *EndTask) planRequeue(batch proto.Batch, parts window.ArchiveSpans, ended window.ArchiveSpan) {
-	if levelEnabled(t.host, core.LevelIntegrity) {
-		op, header := window.ReplaceSpans(t.span.From, t.span.To, ended.Next, parts), port.HeaderOf(batch)
-		t.group.StoreAtomically([]window.Op{op.OnceStored(header.Producer, header.Sequence)}, 0, func(*proto.Error) {})
-	}
+	op, header := window.ReplaceSpans(t.span.From, t.span.To, ended.Next, parts), port.HeaderOf(batch)
+	t.group.StoreAtomically([]window.Op{op.OnceStored(header.Producer, header.Sequence)}, 0, func(*proto.Error) {})
 }
 
 // skippedError reports the jobs that were not requeued because of their keys. It returns nil if there are none.

@@ -261,16 +261,3 @@ func TestDeadJobsOutliveATopicTTL(t *testing.T) {
 		}
 	}
 }
-
-func TestArchivedJobsExpireOnlyOnceTheUpgradeIsFinalized(t *testing.T) {
-	shardtest.SingleBrokerOnly(t, "the test replaces the broker's view")
-	n, id, w := archivedValues(t, "a=1 b=1")
-	view := n.Owner(id).Ports.View
-	n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, core.LevelOperations) }
-	queuetest.AlterTopic(n, "retention.unfinished", "delete")
-	passSlowly(n, time.Minute)
-	wantDead(w, 0, 1)
-	n.Owner(id).Ports.View = view
-	passSlowly(n, time.Minute)
-	wantDead(w)
-}

@@ -65,9 +65,3 @@ func (a *Archiver) findGroup(matches func(Group) bool) Group {
 	}
 	return nil
 }
-
-// levelEnabled reports whether the formats of a feature level may be stored.
-func levelEnabled(host Host, level core.Level) bool {
-	view := host.View()
-	return view != nil && view.Level() >= level
-}

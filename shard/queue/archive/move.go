@@ -66,7 +66,7 @@ type moveTask struct {
 func (a *Archiver) nextMove(q Group, v Level) *moveTask {
 	p, w, d := a.partition, v.Window(), v.State()
 	c := &p.Topic.Config
-	if !w.Sparse || c.Mirror || !levelEnabled(a.host, core.LevelOperations) {
+	if !w.Sparse || c.Mirror || a.host.View() == nil {
 		return nil
 	}
 	if p.Shard.Now >= d.stuckUntil {

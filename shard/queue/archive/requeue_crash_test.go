@@ -140,19 +140,3 @@ func TestAStalledDiskLeavesEachJobEitherListedOrRequeued(t *testing.T) {
 		wantListedOrRequeued(w, id, fmt.Sprint("a stall after turn ", turns))
 	}
 }
-
-func TestARequeueIsPlannedOnlyOnceTheUpgradeIsFinalized(t *testing.T) {
-	shardtest.SingleBrokerOnly(t, "the test replaces the broker's view")
-	for level, want := range map[core.Level]bool{core.LevelProgress: false, core.LevelIntegrity: true} {
-		n, id, w := archivePages(t, "delete")
-		n.Owner(id).Ports.View = func() core.View { return queuetest.OlderView(n.View, level) }
-		sendRequeue(w, 0, archivedJobs)
-		planned := false
-		for n.Turn() {
-			planned = planned || n.Owner(id).Parts(id).Offsets.Table.AwaitsRequeue()
-		}
-		if requeued := wantListedOrRequeued(w, id, level.String()); planned != want || requeued != archivedJobs {
-			t.Errorf("%v: %d jobs were requeued, and planned is %v, want all jobs and %v", level, requeued, planned, want)
-		}
-	}
-}

@@ -45,7 +45,7 @@ type Report struct {
 	Succeeded, Failed int // deliveries
 
 	BreakerOpen bool // the last state the partition learned, possibly from another limiter
-	TookOver    bool // Held includes the previous leader's leases; needs core.LevelHandover
+	TookOver    bool // Held includes the previous leader's leases
 }
 
 const reportBytes = 8 + 6*4

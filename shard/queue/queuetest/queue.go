@@ -47,13 +47,4 @@ func QueueMetrics(n *shardtest.Node, id core.PartitionID) progress.QueueStats {
 	return n.Owner(id).Snapshot().Queues[0]
 }
 
-// OlderView returns the view of a broker whose upgrade is not finalized.
-func OlderView(newest core.View, level core.Level) core.View { return olderView{newest, level} }
-
-type olderView struct {
-	core.View
-	level core.Level
-}
-
-func (v olderView) Level() core.Level { return v.level }
-func (v olderView) Epoch() uint64     { return v.View.Epoch() - uint64(core.LevelNewest-v.level) }
+func (v olderView) Epoch() uint64 { return v.View.Epoch() - uint64(core.LevelNewest-v.level) }

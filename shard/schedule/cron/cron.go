@@ -78,17 +78,6 @@ func Parse(text, zone string) (*Expression, error) {
 	return e, nil
 }
 
-// NewSyntax names the part of an expression that needs core.LevelSafeguards, or returns "".
-func NewSyntax(text string) string {
-	if strings.HasPrefix(text, intervalPrefix) {
-		return intervalPrefix
-	}
-	if days, _ := takeMonthDays(text); days != nil {
-		return "a cron expression with L or #"
-	}
-	return ""
-}
-
 func unknownZone(zone string) error {
 	return fmt.Errorf("unknown time zone %s: use an IANA name such as Europe/Berlin",
 		core.Quote(zone))

@@ -150,12 +150,3 @@ func TestIntervalsCountFromTheEpoch(t *testing.T) {
 		t.Error("an interval with a time zone is accepted")
 	}
 }
-
-func TestNewSyntaxIsRecognized(t *testing.T) {
-	for text, want := range map[string]bool{"@every 1m": true, "0 0 1,L * *": true,
-		"0 0 0 ? * 5#2": true, "0 0 * * FRIL": true, "0 0 1 JUL *": false, "@daily": false} {
-		if got := NewSyntax(text) != ""; got != want {
-			t.Errorf("%q needs a new feature level: %t, want %t", text, got, want)
-		}
-	}
-}

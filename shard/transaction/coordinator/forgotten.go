@@ -50,8 +50,7 @@ func counterOf(id core.ProducerID) int64 {
 
 // rememberCommit logs the last outcome of an ID that is about to be forgotten, if a commitSet can hold it.
 func (c *Coordinator) rememberCommit(id *identity) {
-	if last := &id.last; last.ending == committed && last.of.Epoch == 0 &&
-		!id.forSDK() && c.shard.HasLevel(core.LevelJobs) {
+	if last := &id.last; last.ending == committed && last.of.Epoch == 0 && !id.forSDK() {
 		counter := counterOf(last.of.ID)
 		c.write(appendCommits(c.shard.scratch, counter/8, []byte{1 << (counter % 8)}))
 	}

@@ -103,7 +103,7 @@ func (c *Coordinator) watchIfOrphan(id *identity) {
 func (s *orphanSearch) Expire() {
 	c, m := s.coordinator, s.coordinator.shard
 	s.fanout.Cancel()
-	mayAsk := m.HasLevel(core.LevelJobs) && m.CanSendRPC() // release 0.3 does not know the request
+	mayAsk := m.HasView() && m.CanSendRPC()
 	var body []byte
 	for e := c.byUse[inUse].Front(); e != nil; {
 		id := e.Value.(*identity)

@@ -68,7 +68,7 @@ func (s resumables) has(name string, p core.Producer) bool {
 
 // holderOf returns the record for an ID that is about to be forgotten, and reports whether it needs one.
 func (c *Coordinator) holderOf(id *identity) (resumable, bool) {
-	if id.forSDK() || id.producer.ID == 0 || !c.shard.HasLevel(core.LevelJobs) {
+	if id.forSDK() || id.producer.ID == 0 {
 		return resumable{}, false
 	}
 	r := resumable{name: hashName(id.name), producer: id.producer, previous: id.previous, reused: id.class == reusedByKafka}

@@ -58,9 +58,6 @@ func (s *State) skipMarker(base, next core.Offset) {
 
 // GapOffsets returns how many of the offsets in [from, to) are known to have no committed record.
 func (s *State) GapOffsets(from, to core.Offset) core.Offset {
-	if !s.gapsEnabled() {
-		return 0
-	}
 	return s.gaps.offsets(from, to)
 }
 
@@ -71,12 +68,4 @@ func (s *State) CopyFrom(committed port.Part) {
 	for id, in := range s.byID {
 		in.size = from.byID[id].size
 	}
-}
-
-// gapsEnabled reports whether all nodes can read stored gaps.
-func (s *State) gapsEnabled() bool {
-	if s.hadGaps || s.Shard.Ports.View == nil {
-		return s.hadGaps
-	}
-	return s.Shard.HasLevel(core.LevelJobs)
 }

@@ -25,7 +25,7 @@ type marker struct {
 
 // Message handles mail.MessageEndIntents. It responds once all markers are committed.
 func (s *State) Message(r *mail.Message) {
-	if !s.Shard.HasLevel(core.LevelTransactions) { // this node's metadata is behind, so the coordinator must resend the request
+	if !s.Shard.HasView() { // this node is starting, so the coordinator must resend the request
 		s.Shard.RespondToRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeNotLeader})
 		return
 	}

@@ -85,7 +85,7 @@ type ownerCheck struct {
 // write to Dispatch once the producer is confirmed.
 func (m *Shard) AwaitOwner(r *mail.Request, t *mail.Transaction) bool {
 	id := t.Producer.ID
-	if !m.Shard.HasLevel(core.LevelTransactions) || !id.Transactional() || id.Coordinator() >= core.TransactionsPartitions ||
+	if !id.Transactional() || id.Coordinator() >= core.TransactionsPartitions ||
 		r.Kind == mail.RequestProduce && r.Acks == uint8(proto.AcksNone) {
 		return false // the write is invalid, and its partition says why
 	}

@@ -19,14 +19,6 @@ var (
 		Text: "a transaction cannot contain scheduled messages: send a plain job instead, and schedule the message in its handler"}
 )
 
-// InTransaction reports whether a batch that names a transaction or has a transactional producer ID
-// must be handled as part of a transaction. Until transactions are enabled, their producer IDs are
-// ordinary ones, as they were in releases 0.1 and 0.2.
-func InTransaction(p *port.Partition, r *mail.Request) bool {
-	t, _ := r.Body.(*mail.Transaction)
-	return t != nil || p.Transactions != nil || p.Shard.HasLevel(core.LevelTransactions)
-}
-
 // Validate checks that the batch belongs to the request's transaction, and that it uses no feature
 // that transactions exclude.
 func Validate(p *port.Partition, r *mail.Request, batch proto.Batch, b *port.Batch) *proto.Error {
@@ -37,9 +29,6 @@ func Validate(p *port.Partition, r *mail.Request, batch proto.Batch, b *port.Bat
 	case t == nil:
 		return invalid.Errorf("producer ID %d is reserved for transactions, but the request names no transaction: send the batch in its transaction, or request a producer ID with INIT_PRODUCER",
 			b.Producer)
-	case !p.Shard.HasLevel(core.LevelTransactions):
-		return invalid.Errorf("transactions need feature %v: run pulsectl upgrade finalize first",
-			core.LevelTransactions)
 	case !b.Producer.Transactional() || t.Producer != core.Producer{ID: b.Producer, Epoch: b.Epoch}:
 		return invalid.Errorf("the batch has producer ID %d and epoch %d, which either are not those of a transaction, or differ from the request's (%d and %d): use the ones that the coordinator returned",
 			b.Producer, b.Epoch, t.Producer.ID, t.Producer.Epoch)

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -133,11 +134,6 @@ func (f *fixture) requestWith(p core.Producer, sequence int32, a proto.Attribute
 	return f.requestFor(p, batch)
 }
 
-// beforeTransactions is the view of a broker whose upgrade is not finalized.
-type beforeTransactions struct{ core.View }
-
-func (beforeTransactions) Level() core.Level { return core.LevelTransactions - 1 }
-
 func TestInvalidBatchesAreRejectedAndNothingIsWritten(t *testing.T) {
 	f := setUp(t, "dedup.window.ms", "60000")
 	p := f.producer(1)
@@ -166,10 +162,6 @@ func TestInvalidBatchesAreRejectedAndNothingIsWritten(t *testing.T) {
 	reject(changed(func(r *mail.Request) { r.Partition = f.coordinatorID() }), core.TransactionsTopic)
 	reject(f.requestWith(p, 0, proto.Attributes{ID: []byte("a")}), "dedup.window.ms=0")
 	reject(f.requestWith(p, 0, proto.Attributes{Delay: 1000}), "scheduled messages")
-	view := f.View
-	f.View = beforeTransactions{view}
-	reject(f.request(p, 0), "pulsectl upgrade finalize")
-	f.View = view
 	f.expect(f.send(f.requestWith(p, 0, proto.Attributes{Priority: 1})), ok)
 }
 
@@ -188,11 +180,15 @@ func TestMessageIDsOfATransactionAreNeverRemembered(t *testing.T) {
 
 func TestOldBatchesWithTransactionalProducerIDsStayPlain(t *testing.T) {
 	f := setUp(t)
-	p, view := f.producer(1), f.View
-	f.View = beforeTransactions{view}
+	p := f.producer(1)
 	old := shardtest.BatchSpec{Records: 3, Producer: int64(p.ID), Epoch: 9}
-	f.expect(f.send(f.ProduceRequest(f.id, old)), ok)
-	f.View = view
+	// Releases 0.1 and 0.2 stored any producer ID that a client made up.
+	r := f.ProduceRequest(f.id, old)
+	if _, err := f.partition().Replica.Append(r.Slab.Bytes[r.Start:r.Start+r.Bytes], &segment.Entry{Slab: r.Slab,
+		Start: r.Start, Bytes: r.Bytes, Span: 3, RecordsCRC: r.RecordsCRC, Level: core.DurabilitySync}); err != nil {
+		t.Fatal(err)
+	}
+	f.RunUntilIdle()
 	f.restart(false)
 	if got := len(f.ReadAll(f.id)); got != 3 || f.partition().Transactions != nil || len(f.joins) > 0 {
 		t.Fatalf("%d of 3 old records are readable, and %d joins were sent", got, len(f.joins))

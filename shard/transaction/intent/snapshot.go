@@ -41,7 +41,7 @@ func (s *State) AppendState(b []byte) []byte {
 	if s.host.MayLackEntries() {
 		flags |= flagIncomplete
 	}
-	if s.active && s.gapsEnabled() {
+	if s.active {
 		flags |= flagGaps
 	}
 	be := binary.BigEndian
@@ -120,7 +120,7 @@ func (s *State) Restore(state []byte) error {
 		}
 		s.add(in)
 	}
-	if s.hadGaps = state[1]&flagGaps != 0; s.hadGaps && !s.restoreGaps(d) {
+	if state[1]&flagGaps != 0 && !s.restoreGaps(d) {
 		return fmt.Errorf("transaction state of %d bytes: its offset gaps are malformed", len(state))
 	}
 	if s.active {

@@ -35,7 +35,6 @@ type State struct {
 	active        bool       // the log has had a transactional batch or a marker
 	evicted       bool       // the partition has forgotten a transactional producer's sequence
 	incomplete    bool       // the stored state that was restored may lack the effect of lost entries
-	hadGaps       bool       // the stored state that was restored had flagGaps
 	doubtfulUntil core.Index // the intents that start at or before this index are in doubt
 	afterGap      core.Index // the entry after the last gap in the log; no batch extends an earlier run
 

@@ -297,13 +297,6 @@ var replication = []mutant{
 		Tests: []string{"TestAMoveFinishesAlthoughAllReplicasShareAGap"},
 	},
 	{
-		Name:  "replace-move-previous-level",
-		Rule:  "Below feature level 14, a move waits for a new replica that is corrupt.",
-		Find:  "slices.ContainsFunc(added, r.awaitsRepair) {",
-		Put:   "slices.ContainsFunc(added, r.awaitsRepair) && false {",
-		Tests: []string{"TestAMoveLosesOnlyTheMessagesOfAMissingSegment"},
-	},
-	{
 		Name:  "replace-archive-counts-jobs",
 		Rule:  "Dead jobs leave the window only if the archived batch has as many.",
 		Find:  "span.To-span.From != int64(len(t.jobs)) {",

@@ -31,31 +31,27 @@ export const AccessOp = {
   unassign: 9,
   /**
    * Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
-   * clients don't erase it. To set the default quota, use the principal name `default` (feature
-   * level 5). A quota on a role or group needs feature level 13.
+   * clients don't erase it. To set the default quota, use the principal name `default`.
    */
   setQuota: 10,
   /**
    * Sets a user's password for one SCRAM mechanism. If an old password is still valid because of
    * keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only `mechanism`
-   * set. Needs feature level 5.
+   * set.
    */
   setVerifier: 11,
-  /** Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9. */
+  /** Sets only the quota's transactional_ids. 0 removes that limit. */
   setTransactionQuota: 12,
   /**
    * Stores an ACL if it does not exist. The change's principal must be empty, because the ACL
-   * has its own. Needs feature level 10.
+   * has its own.
    */
   addAcl: 13,
-  /**
-   * Removes the ACL that matches exactly, if there is one. The change's principal must be empty.
-   * Needs feature level 10.
-   */
+  /** Removes the ACL that matches exactly, if there is one. The change's principal must be empty. */
   removeAcl: 14,
-  /** Sets only the quota's produce_bytes. 0 removes that limit. Needs feature level 10. */
+  /** Sets only the quota's produce_bytes. 0 removes that limit. */
   setProduceQuota: 15,
-  /** Sets only the quota's fetch_bytes. 0 removes that limit. Needs feature level 10. */
+  /** Sets only the quota's fetch_bytes. 0 removes that limit. */
   setFetchQuota: 16,
 } as const;
 
@@ -67,7 +63,7 @@ export const Resource = {
   group: 1,
   /** The cluster, which has no name. */
   cluster: 2,
-  /** Transactional IDs. Needs feature level 6. */
+  /** Transactional IDs. */
   transaction: 3,
 } as const;
 
@@ -446,10 +442,7 @@ export interface AccessSecret {
   createdMs?: bigint;
   /** When a replaced password expires. Set by the broker. */
   expiresMs?: bigint;
-  /**
-   * Verifiers that use a different mechanism, salt length or iteration count. Storing them needs
-   * feature level 5.
-   */
+  /** Verifiers that use a different mechanism, salt length or iteration count. */
   verifiers?: AccessVerifier[];
 }
 
@@ -552,21 +545,15 @@ export interface AccessQuota {
   fetchBytes: bigint;
   /** Concurrent connections to each broker. */
   connections: number;
-  /**
-   * Maximum number of topics that the principal can manage, across the cluster. Needs feature
-   * level 5.
-   */
+  /** Maximum number of topics that the principal can manage, across the cluster. */
   topics?: number;
-  /** Maximum total number of partitions in those topics. Needs feature level 5. */
+  /** Maximum total number of partitions in those topics. */
   partitions?: number;
-  /**
-   * Maximum number of groups that the principal can join or manage, across the cluster. Needs
-   * feature level 5.
-   */
+  /** Maximum number of groups that the principal can join or manage, across the cluster. */
   groups?: number;
   /**
    * Maximum number of transactional IDs that the principal can have, across the cluster. Each of
-   * the 16 coordinators allows a sixteenth, rounded up. Needs feature level 9.
+   * the 16 coordinators allows a sixteenth, rounded up.
    */
   transactionalIds?: number;
 }

@@ -31,13 +31,13 @@ export const ClusterAction = {
    * records.
    */
   abandon: 9,
-  /** Move the leaders off node_id, but no replicas. Needs feature level 10. */
+  /** Move the leaders off node_id, but no replicas. */
   startMaintenance: 10,
   /** Let node_id lead again. */
   endMaintenance: 11,
-  /** Set the default of the topic setting leader.racks, then balance. Needs feature level 12. */
+  /** Set the default of the topic setting leader.racks, then balance. */
   preferRacks: 12,
-  /** Remove the pins of the given topic, then balance. Needs feature level 12. */
+  /** Remove the pins of the given topic, then balance. */
   unpin: 13,
 } as const;
 

@@ -14,17 +14,14 @@ export interface CancelScheduledRequest {
   timeoutMs: number;
   /**
    * Cancel every scheduled message. Recurring schedules are not affected. `matches` must be
-   * empty. Needs feature level 5.
+   * empty.
    */
   all?: boolean;
-  /**
-   * Deliver one message now instead of at its due time. `matches` must be empty, so a broker
-   * before 0.4 returns INVALID_REQUEST.
-   */
+  /** Deliver one message now instead of at its due time. `matches` must be empty. */
   deliver?: EarlyDelivery;
   /**
    * Cancel only this message. `matches` must be empty, so a broker before 0.10 returns
-   * INVALID_REQUEST. Needs feature level 10.
+   * INVALID_REQUEST.
    */
   one?: EarlyDelivery;
 }
@@ -129,8 +126,7 @@ export function writeCancelScheduledResponse(w: Writer, m: CancelScheduledRespon
 
 /**
  * The message to deliver now or to cancel. If several pending messages have its key or ID and
- * its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID
- * alone must be unique.
+ * its due time, the request fails with INVALID_REQUEST.
  */
 export interface EarlyDelivery {
   /** The message's key or ID. */

@@ -110,7 +110,7 @@ export interface DescribeAccessResponse {
   onlyOwnAcls?: boolean;
   /** With with_acls: the distinguished name in the caller's certificate. */
   callerSubject?: string;
-  /** Present with for_review, from release 0.9. */
+  /** Present with for_review. */
   review?: AccessReview;
 }
 

@@ -57,7 +57,7 @@ export interface DescribeDeadLettersResponse {
   ranges: DeadLetterRange[];
   /** True if more ranges follow. Request them from the last range's next_offset. */
   more: boolean;
-  /** True if the feature level allows MARK_DEAD_LETTERS. */
+  /** Always true. Clients of release 0.9 need it to use MARK_DEAD_LETTERS. */
   canMark: boolean;
   /**
    * Up to 1,000 groups in which replays with a filter or a destination stored their progress

@@ -55,7 +55,6 @@ export interface DescribeGroupResponse {
   /**
    * The topics in `check_topics` that are known to have none of the group's offsets or job
    * states. A client that collects those can skip these topics while they are unavailable.
-   * Absent before release 0.7.
    */
   unusedTopics?: string[];
 }

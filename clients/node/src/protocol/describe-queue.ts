@@ -103,9 +103,8 @@ export interface DescribeQueueResponse {
    */
   items: QueuePartition[];
   /**
-   * If `all` is set, the partitions that the broker searched. Absent before release 0.4, and if
-   * it would exceed 256 KiB. To be sure of a partition without it, name the partition in
-   * `items`.
+   * If `all` is set, the partitions that the broker searched. Absent if it would exceed 256 KiB.
+   * To be sure of a partition without it, name the partition in `items`.
    */
   coverage?: Coverage;
 }
@@ -174,10 +173,7 @@ export interface QueuePartition {
    * dead-letter topic.
    */
   dead: bigint;
-  /**
-   * Number of records that are in flight or about to be. Below feature level 9, all records from
-   * the oldest unsettled one to high_offset.
-   */
+  /** Number of records that are in flight or about to be. */
   windowRecords: bigint;
   /** The limit on window_records. At the limit, no new record is leased. */
   windowRecordsMax: bigint;
@@ -186,10 +182,7 @@ export interface QueuePartition {
    * records that are not dead.
    */
   blockers: QueueBlocker[];
-  /**
-   * Ranges of dead records, oldest first. Below feature level 9, only those that the group has
-   * moved past. The list is limited by the size of the response.
-   */
+  /** Ranges of dead records, oldest first. The list is limited by the size of the response. */
   deadPlaces?: QueuePlace[];
   /** The reason that deliveries from this partition are held back. */
   hold?: number;
@@ -208,7 +201,7 @@ export interface QueuePartition {
    * the broker has found. With priorities, it is an upper bound. Valid only if has_ready is set.
    */
   ready?: bigint;
-  /** True from release 0.4 on. It distinguishes a ready count of 0 from a missing one. */
+  /** Always true. Clients of release 0.9 need it to use the ready count. */
   hasReady?: boolean;
   /**
    * Unfinished records that may have crashed their workers. Each worker gets one of them at a

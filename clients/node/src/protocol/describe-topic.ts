@@ -120,10 +120,7 @@ export interface PartitionDescription {
    * are none.
    */
   actualHighWatermark?: bigint;
-  /**
-   * The shard of the leader that has the partition. Absent on error, and from brokers before
-   * release 0.8.
-   */
+  /** The shard of the leader that has the partition. Absent on error. */
   shard?: PartitionShard;
 }
 
@@ -230,10 +227,7 @@ export interface PartitionStorage {
   damagesTotal: number;
   /** The corrupt ranges, in ascending order. */
   damages: StoredDamage[];
-  /**
-   * The followers that finished the latest verification requested from this leader. Requires
-   * feature level 5.
-   */
+  /** The followers that finished the latest verification requested from this leader. */
   followers?: FollowerScrub[];
 }
 

@@ -29,7 +29,7 @@ export interface DescribeTransactionsRequest {
   openOnly: boolean;
   /** Maximum IDs per page. 0 uses the broker's default. */
   pageMax: number;
-  /** Starts or ends a watch instead of listing IDs. Brokers before release 0.4 ignore it. */
+  /** Starts or ends a watch instead of listing IDs. */
   watch?: ProducerWatch;
 }
 

@@ -39,7 +39,7 @@ export interface ExportJobsRequest {
    * archive.
    */
   archive?: boolean;
-  /** What to return of the archive. A broker before 0.6 always returns `archived`. */
+  /** What to return of the archive. */
   view?: number;
 }
 

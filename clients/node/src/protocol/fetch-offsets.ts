@@ -42,9 +42,8 @@ export interface FetchOffsetsResponse {
    */
   items: FetchOffsetsResult[];
   /**
-   * If `all` is set, the partitions that the broker searched. Absent before release 0.4, and if
-   * it would exceed 256 KiB. To be sure of a partition without it, name the partition in
-   * `items`.
+   * If `all` is set, the partitions that the broker searched. Absent if it would exceed 256 KiB.
+   * To be sure of a partition without it, name the partition in `items`.
    */
   coverage?: Coverage;
 }
@@ -137,20 +136,17 @@ export interface FetchOffsetsResult {
    * have left an offset gap at the end of the partition, it excludes that gap, so a group that
    * has read everything has no lag. If the committed offset is inside that gap or inside an open
    * transaction, this field equals the committed offset. If the request does not take ownership,
-   * this field also counts the records that an open transaction blocks (since release 0.4), so
-   * that they show as lag.
+   * this field also counts the records that an open transaction blocks, so that they show as
+   * lag.
    */
   highWatermark: bigint;
   /**
    * How many of the offsets between the committed offset and high_watermark are known to belong
-   * to aborted records or Kafka's transaction markers. Subtract it from the lag. Absent before
-   * release 0.4, and if the request takes ownership.
+   * to aborted records or Kafka's transaction markers. Subtract it from the lag. Absent if the
+   * request takes ownership.
    */
   gapOffsets?: bigint;
-  /**
-   * The negative offset that a Kafka client has committed, or 0. The committed field is then -1.
-   * Absent before release 0.9.
-   */
+  /** The negative offset that a Kafka client has committed, or 0. The committed field is then -1. */
   negativeCommit?: bigint;
 }
 

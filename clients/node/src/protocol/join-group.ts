@@ -44,8 +44,8 @@ export interface JoinGroupRequest {
    */
   rebalanceTimeoutMs: number;
   /**
-   * Up to 10,000 topics to read (100 before 0.5). A topic that does not exist yet is picked up
-   * when it is created.
+   * Up to 10,000 topics to read. A topic that does not exist yet is picked up when it is
+   * created.
    */
   topics: string[];
   /**

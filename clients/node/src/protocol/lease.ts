@@ -39,7 +39,7 @@ export interface LeaseRequest {
   /**
    * With `close`, release the records that are still leased, including those in transit, so that
    * their attempts do not count. Set it in a graceful shutdown, but only if every record that
-   * the application started is settled or still running. A 0.2 broker ignores it.
+   * the application started is settled or still running.
    */
   release?: boolean;
 }
@@ -146,7 +146,7 @@ export interface LeasePartition {
    * One more than the highest offset that the worker has received from this partition under any
    * member ID, and at least 1. 0 means unknown. After a restart or a leader change, the broker
    * then doesn't wait for jobs that reached no worker. The worker must not start a job that an
-   * earlier subscription delivers afterward. Ignored before release 0.9.
+   * earlier subscription delivers afterward.
    */
   receivedEnd?: bigint;
 }

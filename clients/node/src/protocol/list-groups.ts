@@ -41,7 +41,7 @@ export interface ListGroupsResponse {
   groups: ListedGroup[];
   /** The cursor for the next page, or empty on the last page. */
   cursor: Uint8Array;
-  /** The partitions of `__groups` whose last group is on this page. Absent before release 0.4. */
+  /** The partitions of `__groups` whose last group is on this page. */
   coverage?: Coverage;
 }
 

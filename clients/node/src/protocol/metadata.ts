@@ -106,8 +106,8 @@ export interface MetadataResponse {
   cursor: Uint8Array;
   /**
    * How long a broker may be silent before the cluster replaces it as a leader
-   * (cluster.failure-timeout). Clients derive their own failover timing from the latest value.
-   * Absent on a standalone broker and in a cluster below feature level 14.
+   * (cluster.failure-timeout). Only the SDKs of release 0.9 use it. Absent on a standalone
+   * broker.
    */
   failureTimeoutMs?: number;
   /**

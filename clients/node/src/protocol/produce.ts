@@ -46,7 +46,7 @@ export interface ProduceRequest {
    * acks must be 1.
    */
   transaction?: TransactionRef;
-  /** Marks a batch in a transaction as a replay of dead letters. Brokers before 0.8 ignore it. */
+  /** Marks a batch in a transaction as a replay of dead letters. */
   replay?: ReplayChecks;
   /** Exactly one record batch. */
   batch: Uint8Array;

@@ -29,8 +29,7 @@ export const Settlement = {
   retry: 6,
   /**
    * Run a dead record again, with all of its attempts. No lease is needed. Records that are not
-   * dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns
-   * INVALID_REQUEST.
+   * dead, or that failed below feature level 9, are silently skipped.
    */
   requeue: 7,
   /**
@@ -59,8 +58,8 @@ export interface SettleRequest {
   transaction?: TransactionRef;
   /**
    * Nobody is waiting for the response, so the broker may hold acks for up to 5 ms to share the
-   * next write's fsync. It still responds only when they are durable. Ignored in a transaction,
-   * for other outcomes, and before release 0.8.
+   * next write's fsync. It still responds only when they are durable. Ignored in a transaction
+   * and for other outcomes.
    */
   deferrable?: boolean;
 }
@@ -145,9 +144,9 @@ export interface SettledRange {
   outcome: number;
   /**
    * For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the queue's
-   * backoff. For release, how long to snooze the record, with the same limit. A 0.2 broker
-   * cannot snooze and returns INVALID_REQUEST. For extend, the new lease duration, from 100 to
-   * 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.
+   * backoff. For release, how long to snooze the record, with the same limit. For extend, the
+   * new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other
+   * values return INVALID_TIMEOUT.
    */
   delayMs: number;
   /**
@@ -159,9 +158,8 @@ export interface SettledRange {
    * For a member that passes jobs on to others. A released job can return to the same member
    * with the same attempt, so the member numbers its deliveries in ascending order. An extend
    * stores the token with the lease of the record at base_offset. An outcome with a lower token
-   * then gets LEASE_LOST. From feature level 9 on, such a lease is also written to disk, and
-   * lasts until its deadline even if the member disconnects or the leader changes. Ignored
-   * before release 0.4.
+   * then gets LEASE_LOST. Such a lease is also written to disk, and lasts until its deadline
+   * even if the member disconnects or the leader changes.
    */
   fencingToken?: bigint;
 }

@@ -24,12 +24,9 @@ export interface Failure {
   limit?: bigint;
   /** The supported versions of the command. */
   versions?: VersionRange;
-  /** AUTH failed, and only other credentials can work. Brokers before release 0.9 never set it. */
+  /** AUTH failed, and only other credentials can work. */
   credentialsInvalid?: boolean;
-  /**
-   * AUTH failed although the credentials are valid, because their principal is disabled. Brokers
-   * before release 0.9 never set it.
-   */
+  /** AUTH failed although the credentials are valid, because their principal is disabled. */
   principalDisabled?: boolean;
 }
 
@@ -620,8 +617,7 @@ export interface RecurringSchedule {
   message: ScheduledMessage;
   /**
    * Identifies the client that last set the schedule. Runs are skipped while an ACL denies that
-   * client writing. Set by the broker from feature level 10, and sent only in exports and
-   * imports.
+   * client writing. Set by the broker, and sent only in exports and imports.
    */
   creator?: string;
 }

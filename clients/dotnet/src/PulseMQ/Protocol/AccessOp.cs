@@ -45,42 +45,35 @@ public enum AccessOp : byte
 
     /// <summary>
     /// Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
-    /// clients don't erase it. To set the default quota, use the principal name `default`
-    /// (feature level 5). A quota on a role or group needs feature level 13.
+    /// clients don't erase it. To set the default quota, use the principal name `default`.
     /// </summary>
     SetQuota = 10,
 
     /// <summary>
     /// Sets a user's password for one SCRAM mechanism. If an old password is still valid because
     /// of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only
-    /// `mechanism` set. Needs feature level 5.
+    /// `mechanism` set.
     /// </summary>
     SetVerifier = 11,
 
-    /// <summary>
-    /// Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9.
-    /// </summary>
+    /// <summary>Sets only the quota's transactional_ids. 0 removes that limit.</summary>
     SetTransactionQuota = 12,
 
     /// <summary>
     /// Stores an ACL if it does not exist. The change's principal must be empty, because the ACL
-    /// has its own. Needs feature level 10.
+    /// has its own.
     /// </summary>
     AddAcl = 13,
 
     /// <summary>
     /// Removes the ACL that matches exactly, if there is one. The change's principal must be
-    /// empty. Needs feature level 10.
+    /// empty.
     /// </summary>
     RemoveAcl = 14,
 
-    /// <summary>
-    /// Sets only the quota's produce_bytes. 0 removes that limit. Needs feature level 10.
-    /// </summary>
+    /// <summary>Sets only the quota's produce_bytes. 0 removes that limit.</summary>
     SetProduceQuota = 15,
 
-    /// <summary>
-    /// Sets only the quota's fetch_bytes. 0 removes that limit. Needs feature level 10.
-    /// </summary>
+    /// <summary>Sets only the quota's fetch_bytes. 0 removes that limit.</summary>
     SetFetchQuota = 16,
 }

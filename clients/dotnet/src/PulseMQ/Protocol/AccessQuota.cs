@@ -21,25 +21,21 @@ public sealed record AccessQuota : IStructure<AccessQuota>
     public required uint Connections { get; init; }
 
     /// <summary>
-    /// Maximum number of topics that the principal can manage, across the cluster. Needs feature
-    /// level 5.
+    /// Maximum number of topics that the principal can manage, across the cluster.
     /// </summary>
     public uint Topics { get; set; }
 
-    /// <summary>
-    /// Maximum total number of partitions in those topics. Needs feature level 5.
-    /// </summary>
+    /// <summary>Maximum total number of partitions in those topics.</summary>
     public uint Partitions { get; set; }
 
     /// <summary>
-    /// Maximum number of groups that the principal can join or manage, across the cluster. Needs
-    /// feature level 5.
+    /// Maximum number of groups that the principal can join or manage, across the cluster.
     /// </summary>
     public uint Groups { get; set; }
 
     /// <summary>
     /// Maximum number of transactional IDs that the principal can have, across the cluster. Each
-    /// of the 16 coordinators allows a sixteenth, rounded up. Needs feature level 9.
+    /// of the 16 coordinators allows a sixteenth, rounded up.
     /// </summary>
     public uint TransactionalIds { get; set; }
 

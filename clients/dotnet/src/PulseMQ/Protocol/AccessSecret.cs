@@ -26,8 +26,7 @@ public sealed record AccessSecret : IStructure<AccessSecret>
     public ulong ExpiresMs { get; set; }
 
     /// <summary>
-    /// Verifiers that use a different mechanism, salt length or iteration count. Storing them
-    /// needs feature level 5.
+    /// Verifiers that use a different mechanism, salt length or iteration count.
     /// </summary>
     public IReadOnlyList<AccessVerifier> Verifiers { get; set; } = [];
 

@@ -21,19 +21,18 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
 
     /// <summary>
     /// Cancel every scheduled message. Recurring schedules are not affected. `matches` must be
-    /// empty. Needs feature level 5.
+    /// empty.
     /// </summary>
     public bool All { get; set; }
 
     /// <summary>
-    /// Deliver one message now instead of at its due time. `matches` must be empty, so a broker
-    /// before 0.4 returns INVALID_REQUEST.
+    /// Deliver one message now instead of at its due time. `matches` must be empty.
     /// </summary>
     public EarlyDelivery? Deliver { get; set; }
 
     /// <summary>
     /// Cancel only this message. `matches` must be empty, so a broker before 0.10 returns
-    /// INVALID_REQUEST. Needs feature level 10.
+    /// INVALID_REQUEST.
     /// </summary>
     public EarlyDelivery? One { get; set; }
 

@@ -44,19 +44,15 @@ public enum ClusterAction : byte
     /// </summary>
     Abandon = 9,
 
-    /// <summary>Move the leaders off node_id, but no replicas. Needs feature level 10.</summary>
+    /// <summary>Move the leaders off node_id, but no replicas.</summary>
     StartMaintenance = 10,
 
     /// <summary>Let node_id lead again.</summary>
     EndMaintenance = 11,
 
-    /// <summary>
-    /// Set the default of the topic setting leader.racks, then balance. Needs feature level 12.
-    /// </summary>
+    /// <summary>Set the default of the topic setting leader.racks, then balance.</summary>
     PreferRacks = 12,
 
-    /// <summary>
-    /// Remove the pins of the given topic, then balance. Needs feature level 12.
-    /// </summary>
+    /// <summary>Remove the pins of the given topic, then balance.</summary>
     Unpin = 13,
 }

@@ -24,8 +24,8 @@ public sealed record CommitOffsetItem : IStructure<CommitOffsetItem>
     /// Offset of the next record to read. An offset below the log start offset or above the
     /// actual high watermark returns OFFSET_OUT_OF_RANGE. An offset inside an open transaction is
     /// valid. In a mirror topic, a consumer group's seek with a last epoch may be below the log
-    /// start offset. From release 0.9, a consumer group's seek with a last_epoch of 0 or more can
-    /// also copy the negative_commit of FETCH_OFFSETS.
+    /// start offset. A consumer group's seek with a last_epoch of 0 or more can also copy the
+    /// negative_commit of FETCH_OFFSETS.
     /// </summary>
     public required long Offset { get; init; }
 

@@ -35,7 +35,7 @@ public sealed record DescribeAccessResponse : IMessage<DescribeAccessResponse>
     /// <summary>With with_acls: the distinguished name in the caller's certificate.</summary>
     public string CallerSubject { get; set; } = "";
 
-    /// <summary>Present with for_review, from release 0.9.</summary>
+    /// <summary>Present with for_review.</summary>
     public AccessReview? Review { get; set; }
 
     /// <inheritdoc/>

@@ -33,7 +33,7 @@ public sealed record DescribeDeadLettersResponse : IMessage<DescribeDeadLettersR
     /// </summary>
     public required bool More { get; init; }
 
-    /// <summary>True if the feature level allows MARK_DEAD_LETTERS.</summary>
+    /// <summary>Always true. Clients of release 0.9 need it to use MARK_DEAD_LETTERS.</summary>
     public required bool CanMark { get; init; }
 
     /// <summary>

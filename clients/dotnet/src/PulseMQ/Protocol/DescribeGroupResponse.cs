@@ -27,7 +27,6 @@ public sealed record DescribeGroupResponse : IMessage<DescribeGroupResponse>
     /// <summary>
     /// The topics in `check_topics` that are known to have none of the group's offsets or job
     /// states. A client that collects those can skip these topics while they are unavailable.
-    /// Absent before release 0.7.
     /// </summary>
     public IReadOnlyList<Guid> UnusedTopics { get; set; } = [];
 

@@ -14,9 +14,8 @@ public sealed record DescribeQueueResponse : IMessage<DescribeQueueResponse>
     public required IReadOnlyList<QueuePartition> Items { get; init; }
 
     /// <summary>
-    /// If `all` is set, the partitions that the broker searched. Absent before release 0.4, and
-    /// if it would exceed 256 KiB. To be sure of a partition without it, name the partition in
-    /// `items`.
+    /// If `all` is set, the partitions that the broker searched. Absent if it would exceed 256
+    /// KiB. To be sure of a partition without it, name the partition in `items`.
     /// </summary>
     public Coverage? Coverage { get; set; }
 

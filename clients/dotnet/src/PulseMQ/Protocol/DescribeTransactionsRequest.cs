@@ -26,9 +26,7 @@ public sealed record DescribeTransactionsRequest : IMessage<DescribeTransactions
     /// <summary>Maximum IDs per page. 0 uses the broker's default.</summary>
     public required uint PageMax { get; init; }
 
-    /// <summary>
-    /// Starts or ends a watch instead of listing IDs. Brokers before release 0.4 ignore it.
-    /// </summary>
+    /// <summary>Starts or ends a watch instead of listing IDs.</summary>
     public ProducerWatch? Watch { get; set; }
 
     /// <inheritdoc/>

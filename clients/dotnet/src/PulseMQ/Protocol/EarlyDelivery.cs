@@ -6,8 +6,7 @@ namespace PulseMQ.Protocol;
 
 /// <summary>
 /// The message to deliver now or to cancel. If several pending messages have its key or ID and
-/// its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID
-/// alone must be unique.
+/// its due time, the request fails with INVALID_REQUEST.
 /// </summary>
 public sealed record EarlyDelivery : IStructure<EarlyDelivery>
 {

@@ -28,9 +28,7 @@ public sealed record ExportJobsRequest : IMessage<ExportJobsRequest>
     /// </summary>
     public bool Archive { get; set; }
 
-    /// <summary>
-    /// What to return of the archive. A broker before 0.6 always returns `archived`.
-    /// </summary>
+    /// <summary>What to return of the archive.</summary>
     public ArchiveView View { get; set; }
 
     /// <inheritdoc/>

@@ -39,14 +39,11 @@ public sealed record Failure : IStructure<Failure>
     /// <summary>The supported versions of the command.</summary>
     public VersionRange? Versions { get; set; }
 
-    /// <summary>
-    /// AUTH failed, and only other credentials can work. Brokers before release 0.9 never set it.
-    /// </summary>
+    /// <summary>AUTH failed, and only other credentials can work.</summary>
     public bool CredentialsInvalid { get; set; }
 
     /// <summary>
     /// AUTH failed although the credentials are valid, because their principal is disabled.
-    /// Brokers before release 0.9 never set it.
     /// </summary>
     public bool PrincipalDisabled { get; set; }
 

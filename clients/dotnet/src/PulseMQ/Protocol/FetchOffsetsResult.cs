@@ -42,21 +42,21 @@ public sealed record FetchOffsetsResult : IStructure<FetchOffsetsResult>
     /// have left an offset gap at the end of the partition, it excludes that gap, so a group that
     /// has read everything has no lag. If the committed offset is inside that gap or inside an
     /// open transaction, this field equals the committed offset. If the request does not take
-    /// ownership, this field also counts the records that an open transaction blocks (since
-    /// release 0.4), so that they show as lag.
+    /// ownership, this field also counts the records that an open transaction blocks, so that
+    /// they show as lag.
     /// </summary>
     public required long HighWatermark { get; init; }
 
     /// <summary>
     /// How many of the offsets between the committed offset and high_watermark are known to
     /// belong to aborted records or Kafka's transaction markers. Subtract it from the lag. Absent
-    /// before release 0.4, and if the request takes ownership.
+    /// if the request takes ownership.
     /// </summary>
     public long GapOffsets { get; set; }
 
     /// <summary>
     /// The negative offset that a Kafka client has committed, or 0. The committed field is then
-    /// -1. Absent before release 0.9.
+    /// -1.
     /// </summary>
     public long NegativeCommit { get; set; }
 

@@ -7,15 +7,12 @@ namespace PulseMQ.Protocol;
 /// <summary>Carries either a page of messages, or the other changes.</summary>
 public sealed record ImportScheduledRequest : IMessage<ImportScheduledRequest>
 {
-    /// <summary>
-    /// The ID of the schedule topic. If it is zero, the broker only checks the feature level.
-    /// </summary>
+    /// <summary>The ID of the schedule topic. If it is zero, the broker does nothing.</summary>
     public required Guid TopicId { get; init; }
 
     /// <summary>
-    /// The ID of the other cluster's schedule topic. It must be the same in all requests. From
-    /// feature level 14, the topic's `mirror.source.id` can take its place until that cluster has
-    /// a schedule topic.
+    /// The ID of the other cluster's schedule topic. It must be the same in all requests. The
+    /// topic's `mirror.source.id` can take its place until that cluster has a schedule topic.
     /// </summary>
     public required Guid SourceId { get; init; }
 

@@ -45,8 +45,8 @@ public sealed record JoinGroupRequest : IMessage<JoinGroupRequest>
     public required uint RebalanceTimeoutMs { get; init; }
 
     /// <summary>
-    /// Up to 10,000 topics to read (100 before 0.5). A topic that does not exist yet is picked up
-    /// when it is created.
+    /// Up to 10,000 topics to read. A topic that does not exist yet is picked up when it is
+    /// created.
     /// </summary>
     public required IReadOnlyList<string> Topics { get; init; }
 

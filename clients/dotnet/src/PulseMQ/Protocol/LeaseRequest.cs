@@ -57,7 +57,7 @@ public sealed record LeaseRequest : IMessage<LeaseRequest>
     /// <summary>
     /// With `close`, release the records that are still leased, including those in transit, so
     /// that their attempts do not count. Set it in a graceful shutdown, but only if every record
-    /// that the application started is settled or still running. A 0.2 broker ignores it.
+    /// that the application started is settled or still running.
     /// </summary>
     public bool Release { get; set; }
 

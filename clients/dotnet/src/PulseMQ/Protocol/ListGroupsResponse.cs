@@ -13,9 +13,7 @@ public sealed record ListGroupsResponse : IMessage<ListGroupsResponse>
     /// <summary>The cursor for the next page, or empty on the last page.</summary>
     public required ReadOnlyMemory<byte> Cursor { get; init; }
 
-    /// <summary>
-    /// The partitions of `__groups` whose last group is on this page. Absent before release 0.4.
-    /// </summary>
+    /// <summary>The partitions of `__groups` whose last group is on this page.</summary>
     public Coverage? Coverage { get; set; }
 
     /// <inheritdoc/>

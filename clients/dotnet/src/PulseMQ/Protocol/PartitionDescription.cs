@@ -45,10 +45,7 @@ public sealed record PartitionDescription : IStructure<PartitionDescription>
     /// </summary>
     public long ActualHighWatermark { get; set; }
 
-    /// <summary>
-    /// The shard of the leader that has the partition. Absent on error, and from brokers before
-    /// release 0.8.
-    /// </summary>
+    /// <summary>The shard of the leader that has the partition. Absent on error.</summary>
     public PartitionShard? Shard { get; set; }
 
     /// <inheritdoc/>

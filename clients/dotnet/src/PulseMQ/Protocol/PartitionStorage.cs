@@ -28,8 +28,7 @@ public sealed record PartitionStorage : IStructure<PartitionStorage>
     public required IReadOnlyList<StoredDamage> Damages { get; init; }
 
     /// <summary>
-    /// The followers that finished the latest verification requested from this leader. Requires
-    /// feature level 5.
+    /// The followers that finished the latest verification requested from this leader.
     /// </summary>
     public IReadOnlyList<FollowerScrub> Followers { get; set; } = [];
 

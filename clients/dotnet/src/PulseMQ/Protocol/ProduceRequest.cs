@@ -34,9 +34,7 @@ public sealed record ProduceRequest : IMessage<ProduceRequest>
     /// </summary>
     public TransactionRef? Transaction { get; set; }
 
-    /// <summary>
-    /// Marks a batch in a transaction as a replay of dead letters. Brokers before 0.8 ignore it.
-    /// </summary>
+    /// <summary>Marks a batch in a transaction as a replay of dead letters.</summary>
     public ReplayChecks? Replay { get; set; }
 
     /// <summary>Exactly one record batch.</summary>

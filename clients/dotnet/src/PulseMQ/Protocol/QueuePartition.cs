@@ -50,10 +50,7 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     /// </summary>
     public required ulong Dead { get; init; }
 
-    /// <summary>
-    /// Number of records that are in flight or about to be. Below feature level 9, all records
-    /// from the oldest unsettled one to high_offset.
-    /// </summary>
+    /// <summary>Number of records that are in flight or about to be.</summary>
     public required ulong WindowRecords { get; init; }
 
     /// <summary>The limit on window_records. At the limit, no new record is leased.</summary>
@@ -66,8 +63,7 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     public required IReadOnlyList<QueueBlocker> Blockers { get; init; }
 
     /// <summary>
-    /// Ranges of dead records, oldest first. Below feature level 9, only those that the group has
-    /// moved past. The list is limited by the size of the response.
+    /// Ranges of dead records, oldest first. The list is limited by the size of the response.
     /// </summary>
     public IReadOnlyList<QueuePlace> DeadPlaces { get; set; } = [];
 
@@ -93,9 +89,7 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     /// </summary>
     public ulong Ready { get; set; }
 
-    /// <summary>
-    /// True from release 0.4 on. It distinguishes a ready count of 0 from a missing one.
-    /// </summary>
+    /// <summary>Always true. Clients of release 0.9 need it to use the ready count.</summary>
     public bool HasReady { get; set; }
 
     /// <summary>

@@ -32,8 +32,7 @@ public sealed record RecurringSchedule : IStructure<RecurringSchedule>
 
     /// <summary>
     /// Identifies the client that last set the schedule. Runs are skipped while an ACL denies
-    /// that client writing. Set by the broker from feature level 10, and sent only in exports and
-    /// imports.
+    /// that client writing. Set by the broker, and sent only in exports and imports.
     /// </summary>
     public string Creator { get; set; } = "";
 

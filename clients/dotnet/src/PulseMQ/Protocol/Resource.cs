@@ -16,6 +16,6 @@ public enum Resource : byte
     /// <summary>The cluster, which has no name.</summary>
     Cluster = 2,
 
-    /// <summary>Transactional IDs. Needs feature level 6.</summary>
+    /// <summary>Transactional IDs.</summary>
     Transaction = 3,
 }

@@ -33,7 +33,7 @@ public sealed record SettleRequest : IMessage<SettleRequest>
     /// <summary>
     /// Nobody is waiting for the response, so the broker may hold acks for up to 5 ms to share
     /// the next write's fsync. It still responds only when they are durable. Ignored in a
-    /// transaction, for other outcomes, and before release 0.8.
+    /// transaction and for other outcomes.
     /// </summary>
     public bool Deferrable { get; set; }
 

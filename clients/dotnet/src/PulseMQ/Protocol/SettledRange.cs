@@ -21,9 +21,9 @@ public sealed record SettledRange : IStructure<SettledRange>
 
     /// <summary>
     /// For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the queue's
-    /// backoff. For release, how long to snooze the record, with the same limit. A 0.2 broker
-    /// cannot snooze and returns INVALID_REQUEST. For extend, the new lease duration, from 100 to
-    /// 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.
+    /// backoff. For release, how long to snooze the record, with the same limit. For extend, the
+    /// new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration.
+    /// Other values return INVALID_TIMEOUT.
     /// </summary>
     public required uint DelayMs { get; init; }
 
@@ -38,9 +38,8 @@ public sealed record SettledRange : IStructure<SettledRange>
     /// For a member that passes jobs on to others. A released job can return to the same member
     /// with the same attempt, so the member numbers its deliveries in ascending order. An extend
     /// stores the token with the lease of the record at base_offset. An outcome with a lower
-    /// token then gets LEASE_LOST. From feature level 9 on, such a lease is also written to disk,
-    /// and lasts until its deadline even if the member disconnects or the leader changes. Ignored
-    /// before release 0.4.
+    /// token then gets LEASE_LOST. Such a lease is also written to disk, and lasts until its
+    /// deadline even if the member disconnects or the leader changes.
     /// </summary>
     public ulong FencingToken { get; set; }
 

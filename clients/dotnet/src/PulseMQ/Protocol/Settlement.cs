@@ -39,8 +39,7 @@ public enum Settlement : byte
 
     /// <summary>
     /// Run a dead record again, with all of its attempts. No lease is needed. Records that are
-    /// not dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns
-    /// INVALID_REQUEST.
+    /// not dead, or that failed below feature level 9, are silently skipped.
     /// </summary>
     Requeue = 7,
 

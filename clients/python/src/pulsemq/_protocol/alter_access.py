@@ -28,20 +28,18 @@ class AccessOp:
     UNASSIGN: Unassigns a role.
     SET_QUOTA: Replaces the quota, but keeps its transactional_ids if that field is 0,
         so that older clients don't erase it. To set the default quota, use the principal
-        name `default` (feature level 5). A quota on a role or group needs feature level 13.
+        name `default`.
     SET_VERIFIER: Sets a user's password for one SCRAM mechanism. If an old password is
         still valid because of keep_old_ms, it is revoked. To remove a mechanism, send a
-        verifier with only `mechanism` set. Needs feature level 5.
+        verifier with only `mechanism` set.
     SET_TRANSACTION_QUOTA: Sets only the quota's transactional_ids. 0 removes that
-        limit. Needs feature level 9.
+        limit.
     ADD_ACL: Stores an ACL if it does not exist. The change's principal must be empty,
-        because the ACL has its own. Needs feature level 10.
+        because the ACL has its own.
     REMOVE_ACL: Removes the ACL that matches exactly, if there is one. The change's
-        principal must be empty. Needs feature level 10.
-    SET_PRODUCE_QUOTA: Sets only the quota's produce_bytes. 0 removes that limit. Needs
-        feature level 10.
-    SET_FETCH_QUOTA: Sets only the quota's fetch_bytes. 0 removes that limit. Needs
-        feature level 10.
+        principal must be empty.
+    SET_PRODUCE_QUOTA: Sets only the quota's produce_bytes. 0 removes that limit.
+    SET_FETCH_QUOTA: Sets only the quota's fetch_bytes. 0 removes that limit.
     """
 
     CREATE = 0
@@ -70,7 +68,7 @@ class Resource:
     TOPIC: Topics.
     GROUP: Consumer groups and queue groups.
     CLUSTER: The cluster, which has no name.
-    TRANSACTION: Transactional IDs. Needs feature level 6.
+    TRANSACTION: Transactional IDs.
     """
 
     TOPIC = 0
@@ -531,7 +529,6 @@ class AccessSecret(Structure):
     created_ms: Creation time in Unix milliseconds. Set by the broker.
     expires_ms: When a replaced password expires. Set by the broker.
     verifiers: Verifiers that use a different mechanism, salt length or iteration count.
-        Storing them needs feature level 5.
     """
 
     __slots__ = (
@@ -673,14 +670,11 @@ class AccessQuota(Structure):
     fetch_bytes: Batch bytes consumed per second on each broker. At least 1,024.
     connections: Concurrent connections to each broker.
     topics: Maximum number of topics that the principal can manage, across the cluster.
-        Needs feature level 5.
-    partitions: Maximum total number of partitions in those topics. Needs feature level
-        5.
+    partitions: Maximum total number of partitions in those topics.
     groups: Maximum number of groups that the principal can join or manage, across the
-        cluster. Needs feature level 5.
+        cluster.
     transactional_ids: Maximum number of transactional IDs that the principal can have,
         across the cluster. Each of the 16 coordinators allows a sixteenth, rounded up.
-        Needs feature level 9.
     """
 
     __slots__ = (

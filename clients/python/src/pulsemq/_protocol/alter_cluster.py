@@ -27,12 +27,10 @@ class ClusterAction:
     ABANDON: Declare the nodes listed in `replicas` lost, as with replace, even if they
         hold a majority of a partition's replicas. The response's `moves` lists the
         partitions that may lose records.
-    START_MAINTENANCE: Move the leaders off node_id, but no replicas. Needs feature
-        level 10.
+    START_MAINTENANCE: Move the leaders off node_id, but no replicas.
     END_MAINTENANCE: Let node_id lead again.
-    PREFER_RACKS: Set the default of the topic setting leader.racks, then balance. Needs
-        feature level 12.
-    UNPIN: Remove the pins of the given topic, then balance. Needs feature level 12.
+    PREFER_RACKS: Set the default of the topic setting leader.racks, then balance.
+    UNPIN: Remove the pins of the given topic, then balance.
     """
 
     BALANCE = 0

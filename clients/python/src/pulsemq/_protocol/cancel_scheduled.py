@@ -16,11 +16,11 @@ class CancelScheduledRequest(Message):
     matches: The keys and IDs to cancel.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     all: Cancel every scheduled message. Recurring schedules are not affected. `matches`
-        must be empty. Needs feature level 5.
+        must be empty.
     deliver: Deliver one message now instead of at its due time. `matches` must be
-        empty, so a broker before 0.4 returns INVALID_REQUEST.
+        empty.
     one: Cancel only this message. `matches` must be empty, so a broker before 0.10
-        returns INVALID_REQUEST. Needs feature level 10.
+        returns INVALID_REQUEST.
     """
 
     __slots__ = (
@@ -152,8 +152,7 @@ class CancelScheduledResponse(Message):
 
 class EarlyDelivery(Structure):
     """The message to deliver now or to cancel. If several pending messages have its key or ID
-    and its due time, the request fails with INVALID_REQUEST. Below feature level 10, the
-    key or ID alone must be unique.
+    and its due time, the request fails with INVALID_REQUEST.
 
     message: The message's key or ID.
     due_ms: Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from

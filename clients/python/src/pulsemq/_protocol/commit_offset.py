@@ -142,8 +142,8 @@ class CommitOffsetItem(Structure):
     offset: Offset of the next record to read. An offset below the log start offset or
         above the actual high watermark returns OFFSET_OUT_OF_RANGE. An offset inside an
         open transaction is valid. In a mirror topic, a consumer group's seek with a last
-        epoch may be below the log start offset. From release 0.9, a consumer group's seek
-        with a last_epoch of 0 or more can also copy the negative_commit of FETCH_OFFSETS.
+        epoch may be below the log start offset. A consumer group's seek with a last_epoch
+        of 0 or more can also copy the negative_commit of FETCH_OFFSETS.
     last_epoch: Leader epoch of the last record read, or -1 if unknown. A consumer that
         resumes here passes it to FETCH or SUBSCRIBE.
     metadata: Any text of up to 1024 bytes. FETCH_OFFSETS returns it.

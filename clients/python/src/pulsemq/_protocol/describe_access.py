@@ -119,7 +119,7 @@ class DescribeAccessResponse(Message):
     only_own_acls: True if the caller may not list all ACLs, and gets only those that
         apply to it.
     caller_subject: With with_acls: the distinguished name in the caller's certificate.
-    review: Present with for_review, from release 0.9.
+    review: Present with for_review.
     """
 
     __slots__ = (

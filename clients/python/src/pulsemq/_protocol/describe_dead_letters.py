@@ -71,7 +71,7 @@ class DescribeDeadLettersResponse(Message):
     ranges: Up to 10,000 ranges of replayed or discarded messages, in offset order. All
         other messages are waiting.
     more: True if more ranges follow. Request them from the last range's next_offset.
-    can_mark: True if the feature level allows MARK_DEAD_LETTERS.
+    can_mark: Always true. Clients of release 0.9 need it to use MARK_DEAD_LETTERS.
     replay_groups: Up to 1,000 groups in which replays with a filter or a destination
         stored their progress before feature level 9. The ranges include only replays of all
         messages or of one message.

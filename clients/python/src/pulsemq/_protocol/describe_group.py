@@ -67,7 +67,7 @@ class DescribeGroupResponse(Message):
     members: The members, sorted by ID.
     unused_topics: The topics in `check_topics` that are known to have none of the
         group's offsets or job states. A client that collects those can skip these topics
-        while they are unavailable. Absent before release 0.7.
+        while they are unavailable.
     """
 
     __slots__ = (

@@ -134,9 +134,9 @@ class DescribeQueueResponse(Message):
 
     items: One result per request item, in the same order. If `all` is set, results are
         sorted by topic ID and partition.
-    coverage: If `all` is set, the partitions that the broker searched. Absent before
-        release 0.4, and if it would exceed 256 KiB. To be sure of a partition without it,
-        name the partition in `items`.
+    coverage: If `all` is set, the partitions that the broker searched. Absent if it
+        would exceed 256 KiB. To be sure of a partition without it, name the partition in
+        `items`.
     """
 
     __slots__ = (
@@ -196,14 +196,13 @@ class QueuePartition(Structure):
     dying: Records that are being dead-lettered.
     dead: Records that failed permanently (out of attempts, or rejected) while the topic
         had no dead-letter topic.
-    window_records: Number of records that are in flight or about to be. Below feature
-        level 9, all records from the oldest unsettled one to high_offset.
+    window_records: Number of records that are in flight or about to be.
     window_records_max: The limit on window_records. At the limit, no new record is
         leased.
     blockers: Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are
         reserved for records that are not dead.
-    dead_places: Ranges of dead records, oldest first. Below feature level 9, only those
-        that the group has moved past. The list is limited by the size of the response.
+    dead_places: Ranges of dead records, oldest first. The list is limited by the size
+        of the response.
     hold: The reason that deliveries from this partition are held back.
     key_waiting: Records in the window that are waiting for an earlier record with the
         same key, or for the key's rate limit.
@@ -212,8 +211,7 @@ class QueuePartition(Structure):
     ready: All records that are waiting for a worker or for their key, excluding the
         offset gaps that the broker has found. With priorities, it is an upper bound. Valid
         only if has_ready is set.
-    has_ready: True from release 0.4 on. It distinguishes a ready count of 0 from a
-        missing one.
+    has_ready: Always true. Clients of release 0.9 need it to use the ready count.
     suspects: Unfinished records that may have crashed their workers. Each worker gets
         one of them at a time.
     """

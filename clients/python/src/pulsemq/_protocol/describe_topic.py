@@ -158,8 +158,7 @@ class PartitionDescription(Structure):
     storage: The integrity of the stored records.
     actual_high_watermark: The high watermark including the records that wait for an
         open transaction. Absent if there are none.
-    shard: The shard of the leader that has the partition. Absent on error, and from
-        brokers before release 0.8.
+    shard: The shard of the leader that has the partition. Absent on error.
     """
 
     __slots__ = (
@@ -306,7 +305,7 @@ class PartitionStorage(Structure):
     damages_total: Number of known corrupt ranges. It can exceed the number listed.
     damages: The corrupt ranges, in ascending order.
     followers: The followers that finished the latest verification requested from this
-        leader. Requires feature level 5.
+        leader.
     """
 
     __slots__ = (

@@ -39,8 +39,7 @@ class DescribeTransactionsRequest(Message):
     after: For a list, the last ID of the previous page, or empty for the first page.
     open_only: For a list, include only IDs in the states open, committing and aborting.
     page_max: Maximum IDs per page. 0 uses the broker's default.
-    watch: Starts or ends a watch instead of listing IDs. Brokers before release 0.4
-        ignore it.
+    watch: Starts or ends a watch instead of listing IDs.
     """
 
     __slots__ = (

@@ -48,7 +48,7 @@ class ExportJobsRequest(Message):
     from_offset: The previous page's next_offset, or 0.
     archive: Return `archived` instead of `ranges`. from_offset and next_offset are then
         positions in the archive.
-    view: What to return of the archive. A broker before 0.6 always returns `archived`.
+    view: What to return of the archive.
     """
 
     __slots__ = (

@@ -61,9 +61,9 @@ class FetchOffsetsResponse(Message):
 
     items: One result per request item, in the same order. If `all` is set, results are
         sorted by topic ID and partition.
-    coverage: If `all` is set, the partitions that the broker searched. Absent before
-        release 0.4, and if it would exceed 256 KiB. To be sure of a partition without it,
-        name the partition in `items`.
+    coverage: If `all` is set, the partitions that the broker searched. Absent if it
+        would exceed 256 KiB. To be sure of a partition without it, name the partition in
+        `items`.
     """
 
     __slots__ = (
@@ -160,13 +160,12 @@ class FetchOffsetsResult(Structure):
         excludes that gap, so a group that has read everything has no lag. If the committed
         offset is inside that gap or inside an open transaction, this field equals the
         committed offset. If the request does not take ownership, this field also counts the
-        records that an open transaction blocks (since release 0.4), so that they show as
-        lag.
+        records that an open transaction blocks, so that they show as lag.
     gap_offsets: How many of the offsets between the committed offset and high_watermark
         are known to belong to aborted records or Kafka's transaction markers. Subtract it
-        from the lag. Absent before release 0.4, and if the request takes ownership.
+        from the lag. Absent if the request takes ownership.
     negative_commit: The negative offset that a Kafka client has committed, or 0. The
-        committed field is then -1. Absent before release 0.9.
+        committed field is then -1.
     """
 
     __slots__ = (

@@ -11,11 +11,10 @@ _L1 = Struct(">III")
 class ImportScheduledRequest(Message):
     """Carries either a page of messages, or the other changes.
 
-    topic_id: The ID of the schedule topic. If it is zero, the broker only checks the
-        feature level.
+    topic_id: The ID of the schedule topic. If it is zero, the broker does nothing.
     source_id: The ID of the other cluster's schedule topic. It must be the same in all
-        requests. From feature level 14, the topic's `mirror.source.id` can take its place
-        until that cluster has a schedule topic.
+        requests. The topic's `mirror.source.id` can take its place until that cluster has a
+        schedule topic.
     released: Removes the messages that the other cluster has delivered.
     canceled: Removes up to 1,000 other messages.
     schedules: Replaces all recurring schedules, and keeps their next run times. They

@@ -36,8 +36,7 @@ class LeaseRequest(Message):
         unprocessed.
     release: With `close`, release the records that are still leased, including those in
         transit, so that their attempts do not count. Set it in a graceful shutdown, but
-        only if every record that the application started is settled or still running. A 0.2
-        broker ignores it.
+        only if every record that the application started is settled or still running.
     """
 
     __slots__ = (
@@ -188,7 +187,6 @@ class LeasePartition(Structure):
         this partition under any member ID, and at least 1. 0 means unknown. After a restart
         or a leader change, the broker then doesn't wait for jobs that reached no worker.
         The worker must not start a job that an earlier subscription delivers afterward.
-        Ignored before release 0.9.
     """
 
     __slots__ = (

@@ -62,8 +62,7 @@ class ListGroupsResponse(Message):
 
     groups: The groups.
     cursor: The cursor for the next page, or empty on the last page.
-    coverage: The partitions of `__groups` whose last group is on this page. Absent
-        before release 0.4.
+    coverage: The partitions of `__groups` whose last group is on this page.
     """
 
     __slots__ = (

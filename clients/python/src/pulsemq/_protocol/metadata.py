@@ -130,9 +130,8 @@ class MetadataResponse(Message):
         and no partitions.
     cursor: The cursor for the next page, or empty on the last page.
     failure_timeout_ms: How long a broker may be silent before the cluster replaces it
-        as a leader (cluster.failure-timeout). Clients derive their own failover timing from
-        the latest value. Absent on a standalone broker and in a cluster below feature level
-        14.
+        as a leader (cluster.failure-timeout). Only the SDKs of release 0.9 use it. Absent
+        on a standalone broker.
     silent_nodes: The nodes that have stopped responding to this node without closing
         their connections. It is present only in the response to a watch.
     same_leaders: True in the response to a watch if no leader has changed after

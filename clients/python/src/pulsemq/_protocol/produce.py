@@ -48,8 +48,7 @@ class ProduceRequest(Message):
         still be stored after TIMED_OUT.
     transaction: The transaction that the batch belongs to. The batch has the same
         producer ID and epoch, and acks must be 1.
-    replay: Marks a batch in a transaction as a replay of dead letters. Brokers before
-        0.8 ignore it.
+    replay: Marks a batch in a transaction as a replay of dead letters.
     batch: Exactly one record batch.
     """
 

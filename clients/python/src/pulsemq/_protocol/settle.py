@@ -26,7 +26,7 @@ class Settlement:
         are not waiting are silently skipped.
     REQUEUE: Run a dead record again, with all of its attempts. No lease is needed.
         Records that are not dead, or that failed below feature level 9, are silently
-        skipped. A 0.3 broker returns INVALID_REQUEST.
+        skipped.
     DECLINE: Like a release without a delay, for a record that the application never
         saw. The delivery does not count against rate limits either. Requires the feature
         "decline" in HELLO.
@@ -56,7 +56,7 @@ class SettleRequest(Message):
         commits. If it aborts, they are retried. Every outcome must be `ack`.
     deferrable: Nobody is waiting for the response, so the broker may hold acks for up
         to 5 ms to share the next write's fsync. It still responds only when they are
-        durable. Ignored in a transaction, for other outcomes, and before release 0.8.
+        durable. Ignored in a transaction and for other outcomes.
     """
 
     __slots__ = (
@@ -175,18 +175,17 @@ class SettledRange(Structure):
     outcome: The outcome.
     delay_ms: For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0
         for the queue's backoff. For release, how long to snooze the record, with the same
-        limit. A 0.2 broker cannot snooze and returns INVALID_REQUEST. For extend, the new
-        lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration.
-        Other values return INVALID_TIMEOUT.
+        limit. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to
+        keep the previous duration. Other values return INVALID_TIMEOUT.
     reason: For nack and reject, the reason to store with the dead-lettered record. At
         most 1024 bytes. To attach a stack trace, append a newline, `Stack trace:`, another
         newline and the trace.
     fencing_token: For a member that passes jobs on to others. A released job can return
         to the same member with the same attempt, so the member numbers its deliveries in
         ascending order. An extend stores the token with the lease of the record at
-        base_offset. An outcome with a lower token then gets LEASE_LOST. From feature level
-        9 on, such a lease is also written to disk, and lasts until its deadline even if the
-        member disconnects or the leader changes. Ignored before release 0.4.
+        base_offset. An outcome with a lower token then gets LEASE_LOST. Such a lease is
+        also written to disk, and lasts until its deadline even if the member disconnects or
+        the leader changes.
     """
 
     __slots__ = (

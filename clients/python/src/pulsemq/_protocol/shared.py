@@ -36,10 +36,9 @@ class Failure(Message):
     damage: The unreadable offsets.
     limit: The limit that was exceeded, in the unit that the error's description gives.
     versions: The supported versions of the command.
-    credentials_invalid: AUTH failed, and only other credentials can work. Brokers
-        before release 0.9 never set it.
+    credentials_invalid: AUTH failed, and only other credentials can work.
     principal_disabled: AUTH failed although the credentials are valid, because their
-        principal is disabled. Brokers before release 0.9 never set it.
+        principal is disabled.
     """
 
     __slots__ = (
@@ -827,8 +826,8 @@ class RecurringSchedule(Structure):
     message: The message that the next run delivers. Headers that start with mq- are not
         allowed, except for mq-priority.
     creator: Identifies the client that last set the schedule. Runs are skipped while an
-        ACL denies that client writing. Set by the broker from feature level 10, and sent
-        only in exports and imports.
+        ACL denies that client writing. Set by the broker, and sent only in exports and
+        imports.
     """
 
     __slots__ = (

@@ -34,24 +34,23 @@ impl AccessOp {
     /// Unassigns a role.
     pub const UNASSIGN: Self = Self(9);
     /// Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
-    /// clients don't erase it. To set the default quota, use the principal name `default`
-    /// (feature level 5). A quota on a role or group needs feature level 13.
+    /// clients don't erase it. To set the default quota, use the principal name `default`.
     pub const SET_QUOTA: Self = Self(10);
     /// Sets a user's password for one SCRAM mechanism. If an old password is still valid because
     /// of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only
-    /// `mechanism` set. Needs feature level 5.
+    /// `mechanism` set.
     pub const SET_VERIFIER: Self = Self(11);
-    /// Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9.
+    /// Sets only the quota's transactional_ids. 0 removes that limit.
     pub const SET_TRANSACTION_QUOTA: Self = Self(12);
     /// Stores an ACL if it does not exist. The change's principal must be empty, because the ACL
-    /// has its own. Needs feature level 10.
+    /// has its own.
     pub const ADD_ACL: Self = Self(13);
     /// Removes the ACL that matches exactly, if there is one. The change's principal must be
-    /// empty. Needs feature level 10.
+    /// empty.
     pub const REMOVE_ACL: Self = Self(14);
-    /// Sets only the quota's produce_bytes. 0 removes that limit. Needs feature level 10.
+    /// Sets only the quota's produce_bytes. 0 removes that limit.
     pub const SET_PRODUCE_QUOTA: Self = Self(15);
-    /// Sets only the quota's fetch_bytes. 0 removes that limit. Needs feature level 10.
+    /// Sets only the quota's fetch_bytes. 0 removes that limit.
     pub const SET_FETCH_QUOTA: Self = Self(16);
 }
 
@@ -66,7 +65,7 @@ impl Resource {
     pub const GROUP: Self = Self(1);
     /// The cluster, which has no name.
     pub const CLUSTER: Self = Self(2);
-    /// Transactional IDs. Needs feature level 6.
+    /// Transactional IDs.
     pub const TRANSACTION: Self = Self(3);
 }
 
@@ -423,8 +422,7 @@ pub struct AccessSecret {
     pub created_ms: u64,
     /// When a replaced password expires. Set by the broker.
     pub expires_ms: u64,
-    /// Verifiers that use a different mechanism, salt length or iteration count. Storing them
-    /// needs feature level 5.
+    /// Verifiers that use a different mechanism, salt length or iteration count.
     pub verifiers: Vec<AccessVerifier>,
 }
 
@@ -515,16 +513,14 @@ pub struct AccessQuota {
     pub fetch_bytes: u64,
     /// Concurrent connections to each broker.
     pub connections: u32,
-    /// Maximum number of topics that the principal can manage, across the cluster. Needs feature
-    /// level 5.
+    /// Maximum number of topics that the principal can manage, across the cluster.
     pub topics: u32,
-    /// Maximum total number of partitions in those topics. Needs feature level 5.
+    /// Maximum total number of partitions in those topics.
     pub partitions: u32,
-    /// Maximum number of groups that the principal can join or manage, across the cluster. Needs
-    /// feature level 5.
+    /// Maximum number of groups that the principal can join or manage, across the cluster.
     pub groups: u32,
     /// Maximum number of transactional IDs that the principal can have, across the cluster. Each
-    /// of the 16 coordinators allows a sixteenth, rounded up. Needs feature level 9.
+    /// of the 16 coordinators allows a sixteenth, rounded up.
     pub transactional_ids: u32,
 }
 

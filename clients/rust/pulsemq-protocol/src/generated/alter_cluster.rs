@@ -34,13 +34,13 @@ impl ClusterAction {
     /// of a partition's replicas. The response's `moves` lists the partitions that may lose
     /// records.
     pub const ABANDON: Self = Self(9);
-    /// Move the leaders off node_id, but no replicas. Needs feature level 10.
+    /// Move the leaders off node_id, but no replicas.
     pub const START_MAINTENANCE: Self = Self(10);
     /// Let node_id lead again.
     pub const END_MAINTENANCE: Self = Self(11);
-    /// Set the default of the topic setting leader.racks, then balance. Needs feature level 12.
+    /// Set the default of the topic setting leader.racks, then balance.
     pub const PREFER_RACKS: Self = Self(12);
-    /// Remove the pins of the given topic, then balance. Needs feature level 12.
+    /// Remove the pins of the given topic, then balance.
     pub const UNPIN: Self = Self(13);
 }
 

@@ -17,13 +17,12 @@ pub struct CancelScheduledRequest {
     /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
     /// Cancel every scheduled message. Recurring schedules are not affected. `matches` must be
-    /// empty. Needs feature level 5.
+    /// empty.
     pub all: bool,
-    /// Deliver one message now instead of at its due time. `matches` must be empty, so a broker
-    /// before 0.4 returns INVALID_REQUEST.
+    /// Deliver one message now instead of at its due time. `matches` must be empty.
     pub deliver: Option<EarlyDelivery>,
     /// Cancel only this message. `matches` must be empty, so a broker before 0.10 returns
-    /// INVALID_REQUEST. Needs feature level 10.
+    /// INVALID_REQUEST.
     pub one: Option<EarlyDelivery>,
 }
 
@@ -120,8 +119,7 @@ impl Message for CancelScheduledResponse {
 }
 
 /// The message to deliver now or to cancel. If several pending messages have its key or ID and
-/// its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID
-/// alone must be unique.
+/// its due time, the request fails with INVALID_REQUEST.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EarlyDelivery {
     /// The message's key or ID.

@@ -98,7 +98,7 @@ pub struct DescribeAccessResponse {
     pub only_own_acls: bool,
     /// With with_acls: the distinguished name in the caller's certificate.
     pub caller_subject: String,
-    /// Present with for_review, from release 0.9.
+    /// Present with for_review.
     pub review: Option<AccessReview>,
 }
 

@@ -77,7 +77,7 @@ pub struct DescribeDeadLettersResponse {
     pub ranges: Vec<DeadLetterRange>,
     /// True if more ranges follow. Request them from the last range's next_offset.
     pub more: bool,
-    /// True if the feature level allows MARK_DEAD_LETTERS.
+    /// Always true. Clients of release 0.9 need it to use MARK_DEAD_LETTERS.
     pub can_mark: bool,
     /// Up to 1,000 groups in which replays with a filter or a destination stored their progress
     /// before feature level 9. The ranges include only replays of all messages or of one message.

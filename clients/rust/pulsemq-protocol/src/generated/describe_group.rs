@@ -66,7 +66,6 @@ pub struct DescribeGroupResponse {
     pub members: Vec<GroupMember>,
     /// The topics in `check_topics` that are known to have none of the group's offsets or job
     /// states. A client that collects those can skip these topics while they are unavailable.
-    /// Absent before release 0.7.
     pub unused_topics: Vec<[u8; 16]>,
 }
 

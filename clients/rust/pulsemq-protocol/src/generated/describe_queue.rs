@@ -108,9 +108,8 @@ pub struct DescribeQueueResponse {
     /// One result per request item, in the same order. If `all` is set, results are sorted by
     /// topic ID and partition.
     pub items: Vec<QueuePartition>,
-    /// If `all` is set, the partitions that the broker searched. Absent before release 0.4, and
-    /// if it would exceed 256 KiB. To be sure of a partition without it, name the partition in
-    /// `items`.
+    /// If `all` is set, the partitions that the broker searched. Absent if it would exceed 256
+    /// KiB. To be sure of a partition without it, name the partition in `items`.
     pub coverage: Option<Coverage>,
 }
 
@@ -175,16 +174,14 @@ pub struct QueuePartition {
     /// Records that failed permanently (out of attempts, or rejected) while the topic had no
     /// dead-letter topic.
     pub dead: u64,
-    /// Number of records that are in flight or about to be. Below feature level 9, all records
-    /// from the oldest unsettled one to high_offset.
+    /// Number of records that are in flight or about to be.
     pub window_records: u64,
     /// The limit on window_records. At the limit, no new record is leased.
     pub window_records_max: u64,
     /// Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for
     /// records that are not dead.
     pub blockers: Vec<QueueBlocker>,
-    /// Ranges of dead records, oldest first. Below feature level 9, only those that the group has
-    /// moved past. The list is limited by the size of the response.
+    /// Ranges of dead records, oldest first. The list is limited by the size of the response.
     pub dead_places: Vec<QueuePlace>,
     /// The reason that deliveries from this partition are held back.
     pub hold: QueueHold,
@@ -198,7 +195,7 @@ pub struct QueuePartition {
     /// the broker has found. With priorities, it is an upper bound. Valid only if has_ready is
     /// set.
     pub ready: u64,
-    /// True from release 0.4 on. It distinguishes a ready count of 0 from a missing one.
+    /// Always true. Clients of release 0.9 need it to use the ready count.
     pub has_ready: bool,
     /// Unfinished records that may have crashed their workers. Each worker gets one of them at a
     /// time.

@@ -136,8 +136,7 @@ pub struct PartitionDescription {
     /// The high watermark including the records that wait for an open transaction. Absent if
     /// there are none.
     pub actual_high_watermark: i64,
-    /// The shard of the leader that has the partition. Absent on error, and from brokers before
-    /// release 0.8.
+    /// The shard of the leader that has the partition. Absent on error.
     pub shard: Option<PartitionShard>,
 }
 
@@ -230,8 +229,7 @@ pub struct PartitionStorage {
     pub damages_total: u32,
     /// The corrupt ranges, in ascending order.
     pub damages: Vec<StoredDamage>,
-    /// The followers that finished the latest verification requested from this leader. Requires
-    /// feature level 5.
+    /// The followers that finished the latest verification requested from this leader.
     pub followers: Vec<FollowerScrub>,
 }
 

@@ -38,7 +38,7 @@ pub struct DescribeTransactionsRequest {
     pub open_only: bool,
     /// Maximum IDs per page. 0 uses the broker's default.
     pub page_max: u32,
-    /// Starts or ends a watch instead of listing IDs. Brokers before release 0.4 ignore it.
+    /// Starts or ends a watch instead of listing IDs.
     pub watch: Option<ProducerWatch>,
 }
 

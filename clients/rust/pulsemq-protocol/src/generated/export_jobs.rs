@@ -48,7 +48,7 @@ pub struct ExportJobsRequest {
     /// Return `archived` instead of `ranges`. from_offset and next_offset are then positions in
     /// the archive.
     pub archive: bool,
-    /// What to return of the archive. A broker before 0.6 always returns `archived`.
+    /// What to return of the archive.
     pub view: ArchiveView,
 }
 

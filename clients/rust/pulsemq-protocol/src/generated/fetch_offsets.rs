@@ -53,9 +53,8 @@ pub struct FetchOffsetsResponse {
     /// One result per request item, in the same order. If `all` is set, results are sorted by
     /// topic ID and partition.
     pub items: Vec<FetchOffsetsResult>,
-    /// If `all` is set, the partitions that the broker searched. Absent before release 0.4, and
-    /// if it would exceed 256 KiB. To be sure of a partition without it, name the partition in
-    /// `items`.
+    /// If `all` is set, the partitions that the broker searched. Absent if it would exceed 256
+    /// KiB. To be sure of a partition without it, name the partition in `items`.
     pub coverage: Option<Coverage>,
 }
 
@@ -148,15 +147,15 @@ pub struct FetchOffsetsResult {
     /// have left an offset gap at the end of the partition, it excludes that gap, so a group that
     /// has read everything has no lag. If the committed offset is inside that gap or inside an
     /// open transaction, this field equals the committed offset. If the request does not take
-    /// ownership, this field also counts the records that an open transaction blocks (since
-    /// release 0.4), so that they show as lag.
+    /// ownership, this field also counts the records that an open transaction blocks, so that
+    /// they show as lag.
     pub high_watermark: i64,
     /// How many of the offsets between the committed offset and high_watermark are known to
     /// belong to aborted records or Kafka's transaction markers. Subtract it from the lag. Absent
-    /// before release 0.4, and if the request takes ownership.
+    /// if the request takes ownership.
     pub gap_offsets: i64,
     /// The negative offset that a Kafka client has committed, or 0. The committed field is then
-    /// -1. Absent before release 0.9.
+    /// -1.
     pub negative_commit: i64,
 }
 

@@ -9,11 +9,10 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Carries either a page of messages, or the other changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportScheduledRequest {
-    /// The ID of the schedule topic. If it is zero, the broker only checks the feature level.
+    /// The ID of the schedule topic. If it is zero, the broker does nothing.
     pub topic_id: [u8; 16],
-    /// The ID of the other cluster's schedule topic. It must be the same in all requests. From
-    /// feature level 14, the topic's `mirror.source.id` can take its place until that cluster has
-    /// a schedule topic.
+    /// The ID of the other cluster's schedule topic. It must be the same in all requests. The
+    /// topic's `mirror.source.id` can take its place until that cluster has a schedule topic.
     pub source_id: [u8; 16],
     /// Removes the messages that the other cluster has delivered.
     pub released: Vec<ScheduledMark>,

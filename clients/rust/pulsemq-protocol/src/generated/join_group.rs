@@ -41,8 +41,8 @@ pub struct JoinGroupRequest {
     /// The member is removed if it takes longer than this to give up revoked partitions. 0, or a
     /// value outside the broker's range, returns INVALID_TIMEOUT.
     pub rebalance_timeout_ms: u32,
-    /// Up to 10,000 topics to read (100 before 0.5). A topic that does not exist yet is picked up
-    /// when it is created.
+    /// Up to 10,000 topics to read. A topic that does not exist yet is picked up when it is
+    /// created.
     pub topics: Vec<String>,
     /// An RE2 regular expression that must match the whole topic name, or empty. At most 255
     /// bytes. Matching topics that are created later are picked up. The dead-letter topic of a

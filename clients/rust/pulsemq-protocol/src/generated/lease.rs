@@ -35,7 +35,7 @@ pub struct LeaseRequest {
     pub workers: u32,
     /// With `close`, release the records that are still leased, including those in transit, so
     /// that their attempts do not count. Set it in a graceful shutdown, but only if every record
-    /// that the application started is settled or still running. A 0.2 broker ignores it.
+    /// that the application started is settled or still running.
     pub release: bool,
 }
 
@@ -143,7 +143,7 @@ pub struct LeasePartition {
     /// One more than the highest offset that the worker has received from this partition under
     /// any member ID, and at least 1. 0 means unknown. After a restart or a leader change, the
     /// broker then doesn't wait for jobs that reached no worker. The worker must not start a job
-    /// that an earlier subscription delivers afterward. Ignored before release 0.9.
+    /// that an earlier subscription delivers afterward.
     pub received_end: i64,
 }
 

@@ -62,7 +62,7 @@ pub struct ListGroupsResponse {
     pub groups: Vec<ListedGroup>,
     /// The cursor for the next page, or empty on the last page.
     pub cursor: Bytes,
-    /// The partitions of `__groups` whose last group is on this page. Absent before release 0.4.
+    /// The partitions of `__groups` whose last group is on this page.
     pub coverage: Option<Coverage>,
 }
 

@@ -105,8 +105,8 @@ pub struct MetadataResponse {
     /// The cursor for the next page, or empty on the last page.
     pub cursor: Bytes,
     /// How long a broker may be silent before the cluster replaces it as a leader
-    /// (cluster.failure-timeout). Clients derive their own failover timing from the latest value.
-    /// Absent on a standalone broker and in a cluster below feature level 14.
+    /// (cluster.failure-timeout). Only the SDKs of release 0.9 use it. Absent on a standalone
+    /// broker.
     pub failure_timeout_ms: u32,
     /// The nodes that have stopped responding to this node without closing their connections. It
     /// is present only in the response to a watch.

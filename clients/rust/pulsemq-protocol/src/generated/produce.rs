@@ -49,7 +49,7 @@ pub struct ProduceRequest {
     /// The transaction that the batch belongs to. The batch has the same producer ID and epoch,
     /// and acks must be 1.
     pub transaction: Option<TransactionRef>,
-    /// Marks a batch in a transaction as a replay of dead letters. Brokers before 0.8 ignore it.
+    /// Marks a batch in a transaction as a replay of dead letters.
     pub replay: Option<ReplayChecks>,
     /// Exactly one record batch.
     pub batch: Bytes,

@@ -28,10 +28,9 @@ pub struct Failure {
     pub limit: u64,
     /// The supported versions of the command.
     pub versions: Option<VersionRange>,
-    /// AUTH failed, and only other credentials can work. Brokers before release 0.9 never set it.
+    /// AUTH failed, and only other credentials can work.
     pub credentials_invalid: bool,
     /// AUTH failed although the credentials are valid, because their principal is disabled.
-    /// Brokers before release 0.9 never set it.
     pub principal_disabled: bool,
 }
 
@@ -603,8 +602,7 @@ pub struct RecurringSchedule {
     /// except for mq-priority.
     pub message: ScheduledMessage,
     /// Identifies the client that last set the schedule. Runs are skipped while an ACL denies
-    /// that client writing. Set by the broker from feature level 10, and sent only in exports and
-    /// imports.
+    /// that client writing. Set by the broker, and sent only in exports and imports.
     pub creator: String,
 }
 

@@ -45,36 +45,34 @@ public final class AccessOp {
 
   /**
    * Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
-   * clients don't erase it. To set the default quota, use the principal name `default` (feature
-   * level 5). A quota on a role or group needs feature level 13.
+   * clients don't erase it. To set the default quota, use the principal name `default`.
    */
   public static final int SET_QUOTA = 10;
 
   /**
    * Sets a user's password for one SCRAM mechanism. If an old password is still valid because of
    * keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only `mechanism`
-   * set. Needs feature level 5.
+   * set.
    */
   public static final int SET_VERIFIER = 11;
 
-  /** Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9. */
+  /** Sets only the quota's transactional_ids. 0 removes that limit. */
   public static final int SET_TRANSACTION_QUOTA = 12;
 
   /**
    * Stores an ACL if it does not exist. The change's principal must be empty, because the ACL
-   * has its own. Needs feature level 10.
+   * has its own.
    */
   public static final int ADD_ACL = 13;
 
   /**
    * Removes the ACL that matches exactly, if there is one. The change's principal must be empty.
-   * Needs feature level 10.
    */
   public static final int REMOVE_ACL = 14;
 
-  /** Sets only the quota's produce_bytes. 0 removes that limit. Needs feature level 10. */
+  /** Sets only the quota's produce_bytes. 0 removes that limit. */
   public static final int SET_PRODUCE_QUOTA = 15;
 
-  /** Sets only the quota's fetch_bytes. 0 removes that limit. Needs feature level 10. */
+  /** Sets only the quota's fetch_bytes. 0 removes that limit. */
   public static final int SET_FETCH_QUOTA = 16;
 }

@@ -14,14 +14,11 @@ import io.pulsemq.wire.Writer;
  * @param fetchBytes Batch bytes consumed per second on each broker. At least 1,024.
  * @param connections Concurrent connections to each broker.
  * @param topics Maximum number of topics that the principal can manage, across the cluster.
- *     Needs feature level 5.
- * @param partitions Maximum total number of partitions in those topics. Needs feature level
- *     5.
+ * @param partitions Maximum total number of partitions in those topics.
  * @param groups Maximum number of groups that the principal can join or manage, across the
- *     cluster. Needs feature level 5.
+ *     cluster.
  * @param transactionalIds Maximum number of transactional IDs that the principal can have,
- *     across the cluster. Each of the 16 coordinators allows a sixteenth, rounded up. Needs
- *     feature level 9.
+ *     across the cluster. Each of the 16 coordinators allows a sixteenth, rounded up.
  */
 public record AccessQuota(
     long produceBytes,

@@ -17,7 +17,6 @@ import java.util.List;
  * @param createdMs Creation time in Unix milliseconds. Set by the broker.
  * @param expiresMs When a replaced password expires. Set by the broker.
  * @param verifiers Verifiers that use a different mechanism, salt length or iteration count.
- *     Storing them needs feature level 5.
  */
 public record AccessSecret(
     ByteBuffer salt,

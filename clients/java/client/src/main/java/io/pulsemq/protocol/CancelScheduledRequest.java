@@ -15,11 +15,11 @@ import java.util.UUID;
  * @param matches The keys and IDs to cancel.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  * @param all Cancel every scheduled message. Recurring schedules are not affected. `matches`
- *     must be empty. Needs feature level 5.
+ *     must be empty.
  * @param deliver Deliver one message now instead of at its due time. `matches` must be
- *     empty, so a broker before 0.4 returns INVALID_REQUEST.
+ *     empty.
  * @param one Cancel only this message. `matches` must be empty, so a broker before 0.10
- *     returns INVALID_REQUEST. Needs feature level 10.
+ *     returns INVALID_REQUEST.
  */
 public record CancelScheduledRequest(
     UUID topicId,

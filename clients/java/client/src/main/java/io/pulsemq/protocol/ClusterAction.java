@@ -42,15 +42,15 @@ public final class ClusterAction {
    */
   public static final int ABANDON = 9;
 
-  /** Move the leaders off node_id, but no replicas. Needs feature level 10. */
+  /** Move the leaders off node_id, but no replicas. */
   public static final int START_MAINTENANCE = 10;
 
   /** Let node_id lead again. */
   public static final int END_MAINTENANCE = 11;
 
-  /** Set the default of the topic setting leader.racks, then balance. Needs feature level 12. */
+  /** Set the default of the topic setting leader.racks, then balance. */
   public static final int PREFER_RACKS = 12;
 
-  /** Remove the pins of the given topic, then balance. Needs feature level 12. */
+  /** Remove the pins of the given topic, then balance. */
   public static final int UNPIN = 13;
 }

@@ -19,7 +19,7 @@ import java.util.List;
  * @param onlyOwnAcls True if the caller may not list all ACLs, and gets only those that
  *     apply to it.
  * @param callerSubject With with_acls: the distinguished name in the caller's certificate.
- * @param review Present with for_review, from release 0.9.
+ * @param review Present with for_review.
  */
 public record DescribeAccessResponse(
     String caller,

@@ -18,7 +18,7 @@ import java.util.UUID;
  * @param members The members, sorted by ID.
  * @param unusedTopics The topics in `check_topics` that are known to have none of the
  *     group's offsets or job states. A client that collects those can skip these topics while
- *     they are unavailable. Absent before release 0.7.
+ *     they are unavailable.
  */
 public record DescribeGroupResponse(
     int kind,

@@ -11,9 +11,8 @@ import java.util.List;
  *
  * @param items One result per request item, in the same order. If `all` is set, results are
  *     sorted by topic ID and partition.
- * @param coverage If `all` is set, the partitions that the broker searched. Absent before
- *     release 0.4, and if it would exceed 256 KiB. To be sure of a partition without it, name
- *     the partition in `items`.
+ * @param coverage If `all` is set, the partitions that the broker searched. Absent if it
+ *     would exceed 256 KiB. To be sure of a partition without it, name the partition in `items`.
  */
 public record DescribeQueueResponse(
     List<QueuePartition> items,

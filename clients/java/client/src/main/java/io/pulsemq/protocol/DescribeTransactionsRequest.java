@@ -13,8 +13,7 @@ import io.pulsemq.wire.Writer;
  * @param after For a list, the last ID of the previous page, or empty for the first page.
  * @param openOnly For a list, include only IDs in the states open, committing and aborting.
  * @param pageMax Maximum IDs per page. 0 uses the broker's default.
- * @param watch Starts or ends a watch instead of listing IDs. Brokers before release 0.4
- *     ignore it.
+ * @param watch Starts or ends a watch instead of listing IDs.
  */
 public record DescribeTransactionsRequest(
     String transactionalId,

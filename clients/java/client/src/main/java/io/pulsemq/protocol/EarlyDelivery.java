@@ -6,8 +6,7 @@ import io.pulsemq.wire.Writer;
 
 /**
  * The message to deliver now or to cancel. If several pending messages have its key or ID and
- * its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID
- * alone must be unique.
+ * its due time, the request fails with INVALID_REQUEST.
  *
  * @param message The message's key or ID.
  * @param dueMs Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from

@@ -16,7 +16,7 @@ import java.util.UUID;
  * @param fromOffset The previous page's next_offset, or 0.
  * @param archive Return `archived` instead of `ranges`. from_offset and next_offset are then
  *     positions in the archive.
- * @param view What to return of the archive. A broker before 0.6 always returns `archived`.
+ * @param view What to return of the archive.
  */
 public record ExportJobsRequest(
     String group,

@@ -18,10 +18,9 @@ import io.pulsemq.wire.Writer;
  * @param damage The unreadable offsets.
  * @param limit The limit that was exceeded, in the unit that the error's description gives.
  * @param versions The supported versions of the command.
- * @param credentialsInvalid AUTH failed, and only other credentials can work. Brokers before
- *     release 0.9 never set it.
+ * @param credentialsInvalid AUTH failed, and only other credentials can work.
  * @param principalDisabled AUTH failed although the credentials are valid, because their
- *     principal is disabled. Brokers before release 0.9 never set it.
+ *     principal is disabled.
  */
 public record Failure(
     int code,

@@ -24,12 +24,12 @@ import java.util.UUID;
  *     that gap, so a group that has read everything has no lag. If the committed offset is
  *     inside that gap or inside an open transaction, this field equals the committed offset. If
  *     the request does not take ownership, this field also counts the records that an open
- *     transaction blocks (since release 0.4), so that they show as lag.
+ *     transaction blocks, so that they show as lag.
  * @param gapOffsets How many of the offsets between the committed offset and high_watermark
  *     are known to belong to aborted records or Kafka's transaction markers. Subtract it from
- *     the lag. Absent before release 0.4, and if the request takes ownership.
+ *     the lag. Absent if the request takes ownership.
  * @param negativeCommit The negative offset that a Kafka client has committed, or 0. The
- *     committed field is then -1. Absent before release 0.9.
+ *     committed field is then -1.
  */
 public record FetchOffsetsResult(
     UUID topicId,

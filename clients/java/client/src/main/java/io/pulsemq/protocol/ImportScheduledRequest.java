@@ -10,11 +10,10 @@ import java.util.UUID;
 /**
  * Carries either a page of messages, or the other changes.
  *
- * @param topicId The ID of the schedule topic. If it is zero, the broker only checks the
- *     feature level.
+ * @param topicId The ID of the schedule topic. If it is zero, the broker does nothing.
  * @param sourceId The ID of the other cluster's schedule topic. It must be the same in all
- *     requests. From feature level 14, the topic's `mirror.source.id` can take its place until
- *     that cluster has a schedule topic.
+ *     requests. The topic's `mirror.source.id` can take its place until that cluster has a
+ *     schedule topic.
  * @param released Removes the messages that the other cluster has delivered.
  * @param canceled Removes up to 1,000 other messages.
  * @param schedules Replaces all recurring schedules, and keeps their next run times. They

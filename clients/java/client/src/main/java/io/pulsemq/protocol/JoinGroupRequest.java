@@ -22,8 +22,8 @@ import java.util.List;
  *     outside 500 to 1800000 return INVALID_TIMEOUT.
  * @param rebalanceTimeoutMs The member is removed if it takes longer than this to give up
  *     revoked partitions. 0, or a value outside the broker's range, returns INVALID_TIMEOUT.
- * @param topics Up to 10,000 topics to read (100 before 0.5). A topic that does not exist
- *     yet is picked up when it is created.
+ * @param topics Up to 10,000 topics to read. A topic that does not exist yet is picked up
+ *     when it is created.
  * @param pattern An RE2 regular expression that must match the whole topic name, or empty.
  *     At most 255 bytes. Matching topics that are created later are picked up. The dead-letter
  *     topic of a matching topic is skipped unless it is in `topics`. So is that of a queue

@@ -20,8 +20,7 @@ import java.util.UUID;
  * @param receivedEnd One more than the highest offset that the worker has received from this
  *     partition under any member ID, and at least 1. 0 means unknown. After a restart or a
  *     leader change, the broker then doesn't wait for jobs that reached no worker. The worker
- *     must not start a job that an earlier subscription delivers afterward. Ignored before
- *     release 0.9.
+ *     must not start a job that an earlier subscription delivers afterward.
  */
 public record LeasePartition(
     UUID topicId,

@@ -30,8 +30,7 @@ import java.util.List;
  *     in a prefetch buffer, where a crash would dead-letter them unprocessed.
  * @param release With `close`, release the records that are still leased, including those in
  *     transit, so that their attempts do not count. Set it in a graceful shutdown, but only if
- *     every record that the application started is settled or still running. A 0.2 broker
- *     ignores it.
+ *     every record that the application started is settled or still running.
  */
 public record LeaseRequest(
     long subscription,

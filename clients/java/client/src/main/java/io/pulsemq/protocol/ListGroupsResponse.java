@@ -12,8 +12,7 @@ import java.util.List;
  *
  * @param groups The groups.
  * @param cursor The cursor for the next page, or empty on the last page.
- * @param coverage The partitions of `__groups` whose last group is on this page. Absent
- *     before release 0.4.
+ * @param coverage The partitions of `__groups` whose last group is on this page.
  */
 public record ListGroupsResponse(
     List<ListedGroup> groups,

@@ -19,8 +19,8 @@ import java.util.List;
  *     and no partitions.
  * @param cursor The cursor for the next page, or empty on the last page.
  * @param failureTimeoutMs How long a broker may be silent before the cluster replaces it as
- *     a leader (cluster.failure-timeout). Clients derive their own failover timing from the
- *     latest value. Absent on a standalone broker and in a cluster below feature level 14.
+ *     a leader (cluster.failure-timeout). Only the SDKs of release 0.9 use it. Absent on a
+ *     standalone broker.
  * @param silentNodes The nodes that have stopped responding to this node without closing
  *     their connections. It is present only in the response to a watch.
  * @param sameLeaders True in the response to a watch if no leader has changed after

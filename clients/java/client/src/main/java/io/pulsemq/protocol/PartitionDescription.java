@@ -22,8 +22,7 @@ import java.util.List;
  * @param storage The integrity of the stored records.
  * @param actualHighWatermark The high watermark including the records that wait for an open
  *     transaction. Absent if there are none.
- * @param shard The shard of the leader that has the partition. Absent on error, and from
- *     brokers before release 0.8.
+ * @param shard The shard of the leader that has the partition. Absent on error.
  */
 public record PartitionDescription(
     Failure error,

@@ -17,7 +17,7 @@ import java.util.List;
  * @param damagesTotal Number of known corrupt ranges. It can exceed the number listed.
  * @param damages The corrupt ranges, in ascending order.
  * @param followers The followers that finished the latest verification requested from this
- *     leader. Requires feature level 5.
+ *     leader.
  */
 public record PartitionStorage(
     long verifiedMs,

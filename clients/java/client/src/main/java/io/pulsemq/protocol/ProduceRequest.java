@@ -20,8 +20,7 @@ import java.util.UUID;
  *     still be stored after TIMED_OUT.
  * @param transaction The transaction that the batch belongs to. The batch has the same
  *     producer ID and epoch, and acks must be 1.
- * @param replay Marks a batch in a transaction as a replay of dead letters. Brokers before
- *     0.8 ignore it.
+ * @param replay Marks a batch in a transaction as a replay of dead letters.
  * @param batch Exactly one record batch.
  */
 public record ProduceRequest(

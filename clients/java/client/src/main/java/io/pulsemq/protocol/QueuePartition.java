@@ -25,14 +25,13 @@ import java.util.UUID;
  * @param dying Records that are being dead-lettered.
  * @param dead Records that failed permanently (out of attempts, or rejected) while the topic
  *     had no dead-letter topic.
- * @param windowRecords Number of records that are in flight or about to be. Below feature
- *     level 9, all records from the oldest unsettled one to high_offset.
+ * @param windowRecords Number of records that are in flight or about to be.
  * @param windowRecordsMax The limit on window_records. At the limit, no new record is
  *     leased.
  * @param blockers Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are
  *     reserved for records that are not dead.
- * @param deadPlaces Ranges of dead records, oldest first. Below feature level 9, only those
- *     that the group has moved past. The list is limited by the size of the response.
+ * @param deadPlaces Ranges of dead records, oldest first. The list is limited by the size of
+ *     the response.
  * @param hold The reason that deliveries from this partition are held back.
  * @param keyWaiting Records in the window that are waiting for an earlier record with the
  *     same key, or for the key's rate limit.
@@ -41,8 +40,7 @@ import java.util.UUID;
  * @param ready All records that are waiting for a worker or for their key, excluding the
  *     offset gaps that the broker has found. With priorities, it is an upper bound. Valid only
  *     if has_ready is set.
- * @param hasReady True from release 0.4 on. It distinguishes a ready count of 0 from a
- *     missing one.
+ * @param hasReady Always true. Clients of release 0.9 need it to use the ready count.
  * @param suspects Unfinished records that may have crashed their workers. Each worker gets
  *     one of them at a time.
  */

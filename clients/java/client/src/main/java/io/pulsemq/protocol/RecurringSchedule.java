@@ -16,8 +16,7 @@ import io.pulsemq.wire.Writer;
  * @param message The message that the next run delivers. Headers that start with mq- are not
  *     allowed, except for mq-priority.
  * @param creator Identifies the client that last set the schedule. Runs are skipped while an
- *     ACL denies that client writing. Set by the broker from feature level 10, and sent only in
- *     exports and imports.
+ *     ACL denies that client writing. Set by the broker, and sent only in exports and imports.
  */
 public record RecurringSchedule(
     String name,

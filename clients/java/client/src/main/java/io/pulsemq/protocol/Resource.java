@@ -16,6 +16,6 @@ public final class Resource {
   /** The cluster, which has no name. */
   public static final int CLUSTER = 2;
 
-  /** Transactional IDs. Needs feature level 6. */
+  /** Transactional IDs. */
   public static final int TRANSACTION = 3;
 }

@@ -20,7 +20,7 @@ import java.util.UUID;
  *     commits. If it aborts, they are retried. Every outcome must be `ack`.
  * @param deferrable Nobody is waiting for the response, so the broker may hold acks for up
  *     to 5 ms to share the next write's fsync. It still responds only when they are durable.
- *     Ignored in a transaction, for other outcomes, and before release 0.8.
+ *     Ignored in a transaction and for other outcomes.
  */
 public record SettleRequest(
     String group,

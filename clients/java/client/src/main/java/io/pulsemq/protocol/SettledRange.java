@@ -14,18 +14,16 @@ import io.pulsemq.wire.Writer;
  * @param outcome The outcome.
  * @param delayMs For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0
  *     for the queue's backoff. For release, how long to snooze the record, with the same limit.
- *     A 0.2 broker cannot snooze and returns INVALID_REQUEST. For extend, the new lease
- *     duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values
- *     return INVALID_TIMEOUT.
+ *     For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the
+ *     previous duration. Other values return INVALID_TIMEOUT.
  * @param reason For nack and reject, the reason to store with the dead-lettered record. At
  *     most 1024 bytes. To attach a stack trace, append a newline, `Stack trace:`, another
  *     newline and the trace.
  * @param fencingToken For a member that passes jobs on to others. A released job can return
  *     to the same member with the same attempt, so the member numbers its deliveries in
  *     ascending order. An extend stores the token with the lease of the record at base_offset.
- *     An outcome with a lower token then gets LEASE_LOST. From feature level 9 on, such a lease
- *     is also written to disk, and lasts until its deadline even if the member disconnects or
- *     the leader changes. Ignored before release 0.4.
+ *     An outcome with a lower token then gets LEASE_LOST. Such a lease is also written to disk,
+ *     and lasts until its deadline even if the member disconnects or the leader changes.
  */
 public record SettledRange(
     long baseOffset,

@@ -37,8 +37,7 @@ public final class Settlement {
 
   /**
    * Run a dead record again, with all of its attempts. No lease is needed. Records that are not
-   * dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns
-   * INVALID_REQUEST.
+   * dead, or that failed below feature level 9, are silently skipped.
    */
   public static final int REQUEUE = 7;
 
