@@ -2,8 +2,7 @@ package proto
 
 // KafkaExportTag is the tagged field of Kafka's ListOffsets in which a mirror sends a native request, such as
 // EXPORT_JOBS or DESCRIBE_ACCESS, to the Kafka port. Its value is the command's number in one byte,
-// and then the payload. The response has the same field, with the result or an ERROR. Kafka and releases
-// before 0.5 ignore the field.
+// and then the payload. The response has the same field, with the result or an ERROR. Kafka ignores the field.
 const KafkaExportTag = 0x504d
 
 // KafkaDeadLetterReport is a report of DESCRIBE_BROKER that only KafkaExportTag can ask for. It has the dead-letter

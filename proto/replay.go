@@ -5,8 +5,7 @@ const HeaderTopic = "mq-topic"
 
 // HeaderGroup names a queue group. On a dead-lettered message, it is the group in which the job
 // failed. In a batch with attributes, it marks a replayed job: other queue groups skip the record,
-// and its ID is not deduplicated. Send it only to brokers at feature level 5 or higher, because
-// older brokers ignore it.
+// and its ID is not deduplicated.
 const HeaderGroup = "mq-group"
 
 // ReplayRoomBytes is how far a replayed job may exceed max.message.bytes, because a replay adds

@@ -77,10 +77,6 @@ type Log struct {
 	written   core.Offset
 	durable   core.Offset
 
-	// expiryStored is set if recovery found expired offsets. State files then keep them, even before a starting node
-	// has learned its feature level.
-	expiryStored bool
-
 	index        core.Index // last frame appended, or 0
 	writtenIndex core.Index
 	durableIndex core.Index

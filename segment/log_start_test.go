@@ -72,20 +72,6 @@ func TestExpiryIsNotStoredBeforeItsFeatureLevel(t *testing.T) {
 	r.reopen(16)[0].wantReadableFrom(start)
 }
 
-func TestAStateFileKeepsExpiredOffsetsBeforeTheFeatureLevelIsKnown(t *testing.T) {
-	r, _ := expiredFixture(t, core.LevelNewest)
-	r.crash(1, dropAll)
-	r.store.ports.Level = func() core.Level { return core.LevelFirst }
-	o := r.reopen(16)[0]
-	o.append(1, 100)
-	r.settle()
-	r.store.logs.requestFlush(o.log, o.log.index)
-	r.settle()
-	r.store.saveState(o.log)
-	r.until("the state file", func() bool { return o.log.states.index == o.log.index })
-	r.crash(1, dropAll)
-	r.reopen(16)[0].wantReadableFrom(0)
-}
 
 func TestRetentionAtAnOlderLevelIsNotAKnownTrim(t *testing.T) {
 	r, _ := expiredFixture(t, core.LevelHandover-1)

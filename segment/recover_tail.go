@@ -86,7 +86,6 @@ func (r *recovery) finish() error {
 		l.trimmed = l.start
 	}
 	l.start, l.trimmed, l.knownTrim = min(l.start, l.end), min(l.trimmed, l.end), min(l.knownTrim, l.end)
-	l.expiryStored = l.trimmed < l.start
 	l.term = max(l.term, r.journal.Checkpoint.Term, 1)
 	l.generation = max(l.generation, 1)
 	l.generationStart = 1

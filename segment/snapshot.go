@@ -105,7 +105,7 @@ func (s *snapshots) write(l *Log, j *stateJob, g *segment, at format.SealedPoint
 	start, trimmed := l.startAt(at.Index)
 	x.NextOffset, x.LogStart, x.Expired = at.NextOffset, min(start, at.NextOffset), 0
 	x.KnownTrim = min(l.knownTrimAt(at.Index), x.LogStart)
-	if l.expiryStored || s.storesExpiry() {
+	if s.storesExpiry() {
 		x.Expired = max(x.LogStart-trimmed, 0)
 	}
 	x.Epochs.Starts = append(x.Epochs.Starts[:0], l.epochs.Starts...)

@@ -137,7 +137,7 @@ const (
 	MessageReadArchive MessageKind = 0x44
 	// MessageTrimArchive asks such a partition to delete its records below the offset in Body. The
 	// response has the end of the log in NextOffset, and the remaining bytes in Time. Its Body is a u64 with the
-	// deleted bytes that stay on disk. Release 0.5 sets none of them.
+	// deleted bytes that stay on disk.
 	MessageTrimArchive MessageKind = 0x45
 	// MessageCreateArchive asks this node's metadata shard to create or grow the archive of Topic.
 	MessageCreateArchive MessageKind = 0x8182

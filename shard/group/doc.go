@@ -49,9 +49,8 @@
 //
 // # The offset index
 //
-// The index is built in the background after an upgrade, and after a group's SDK consumers have left. It copies
-// nothing from a node below core.LevelRecovery. A full index never fails a commit to an available partition, and
-// every fetch corrects the index.
+// The index is built in the background after an upgrade, and after a group's SDK consumers have left. A full index
+// never fails a commit to an available partition, and every fetch corrects the index.
 //
 // If a partition has lost history, it lowers a deferred commit to the end of the history that survived. That
 // offset can't be fetched until then. Later commits are stored as they are, as in Kafka.

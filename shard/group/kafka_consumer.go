@@ -60,8 +60,7 @@ func (e *groupState) newestEpoch(m *Member) int64 {
 
 // resolveEpoch maps a Kafka client's member epoch back to the group's counter. It returns false
 // unless the epoch is from the current membership. An older epoch is valid, because the client may
-// not have received the newest one yet. The feature level is ignored, because the epoch may come
-// from a previous coordinator that learned of the upgrade before this one.
+// not have received the newest one yet.
 func (g *Group) resolveEpoch(m *Member, sent int32) (int64, bool) {
 	newest := m.Epoch
 	if g.Kind == Stream {

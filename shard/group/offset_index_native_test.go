@@ -31,11 +31,11 @@ func TestNativeCommitDiscardsTheOffsetCopy(t *testing.T) {
 
 func TestOffsetIndexFindsATopicWhoseClaimWasLost(t *testing.T) {
 	n := newCopyingNode(t)
-	n.storeUnknownOffset(0)
+	n.storeUnknownOffset(n.fenceEpoch())
 	later[mail.GroupOffsets](n, "", &mail.GroupOffsets{Op: mail.OffsetsCommit, Generation: -1,
 		Offsets: []mail.GroupOffset{{Topic: n.Create("other", 1), Offset: 3}}})
 	n.pass(2 * time.Second)
-	expect(t, "the copy", n.copied(), 0)
+	expect(t, "the copy", n.copied(), 7)
 }
 
 func TestGroupMayHaveOffsetsInAnyTopicAfterAGap(t *testing.T) {

@@ -97,7 +97,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 			if view := n.Views.Load(); view != nil {
 				return view.Level()
 			}
-			// A restarted node follows its leaders before it has a view.
+			// A restarted node follows its leaders before it has a view. A startup that migrates never has one.
 			return n.level
 		},
 	}, n.storeOptions())

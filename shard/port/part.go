@@ -98,7 +98,7 @@ type Inheritor interface {
 	Inherit(previous Part)
 }
 
-// Copier is a part with state that AppendState leaves out while the feature level is low or unknown.
+// Copier is a part with state that AppendState leaves out.
 type Copier interface {
 	// CopyFrom is called after Restore with the committed instance that this one is a copy of.
 	CopyFrom(committed Part)

@@ -92,8 +92,7 @@ func (t *Table) Restore(state []byte) error {
 	return nil
 }
 
-// CopyFrom implements port.Copier, so that a new leader continues to measure the producers' idle times. It also
-// gets the overflow before the feature level allows storing it.
+// CopyFrom implements port.Copier, so that a new leader continues to measure the producers' idle times.
 func (t *Table) CopyFrom(committed port.Part) {
 	t.overflow = committed.(*Table).overflow.clone()
 	for p, from := t.oldest, committed.(*Table).oldest; p != nil; p, from = p.next, from.next {

@@ -95,7 +95,7 @@ func (s *groupStarter) check() {
 	switch stored := table.PartitionCount(); {
 	case len(partitions) <= stored:
 	case stored == 0:
-		if table.HasConsumerGroups() { // they are older than the feature level
+		if table.HasConsumerGroups() { // an earlier release stored them without a count
 			s.store(len(partitions))
 		}
 	case s.log.Topic.Config.Mirror: // its offsets come from the source

@@ -13,7 +13,7 @@ type ChangeKind uint8
 const (
 	// MemberCommit is a consumer's commit.
 	MemberCommit ChangeKind = iota
-	// OffsetReset resets or deletes a consumer group's offset. Release 0.3 treats it as a commit.
+	// OffsetReset resets or deletes a consumer group's offset.
 	OffsetReset
 	// QueueReset resets or deletes a queue group's offset.
 	QueueReset

@@ -213,7 +213,7 @@ func (q *queueGroup) finished() bool {
 // the levels' counts, but uses the count of the level that lags the most.
 func (q *queueGroup) trim() {
 	if q.partition.awaitsView {
-		return // the counts depend on the feature level, and Start trims later
+		return // Start trims later
 	}
 	start := q.partition.Replica.LogStartOffset()
 	var unsettled, unexpired, dead int64

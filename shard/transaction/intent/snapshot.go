@@ -86,7 +86,7 @@ func (s *State) restoreGaps(d *core.Decoder) bool {
 }
 
 // mayHaveLostAll reports whether the partition may look unused only because all of its transactional
-// entries were lost. A cluster without transactions stores nothing, so that release 0.2 can read it.
+// entries were lost. A cluster without transactions stores nothing.
 func (s *State) mayHaveLostAll() bool {
 	return s.host.MayLackEntries() && (s.incomplete || TransactionsTopic(s.Shard) != nil)
 }
