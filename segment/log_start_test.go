@@ -72,7 +72,6 @@ func TestExpiryIsNotStoredBeforeItsFeatureLevel(t *testing.T) {
 	r.reopen(16)[0].wantReadableFrom(start)
 }
 
-
 func TestRetentionAtAnOlderLevelIsNotAKnownTrim(t *testing.T) {
 	r, _ := expiredFixture(t, core.LevelHandover-1)
 	r.crash(1, dropAll)

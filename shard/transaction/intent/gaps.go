@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 const (
@@ -59,13 +58,4 @@ func (s *State) skipMarker(base, next core.Offset) {
 // GapOffsets returns how many of the offsets in [from, to) are known to have no committed record.
 func (s *State) GapOffsets(from, to core.Offset) core.Offset {
 	return s.gaps.offsets(from, to)
-}
-
-// CopyFrom implements port.Copier. A single broker copies its state before it knows its feature level.
-func (s *State) CopyFrom(committed port.Part) {
-	from := committed.(*State)
-	s.gaps = slices.Clone(from.gaps)
-	for id, in := range s.byID {
-		in.size = from.byID[id].size
-	}
 }
