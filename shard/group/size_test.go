@@ -14,7 +14,7 @@ func largeJoining(id string) *JoinParams {
 	j := &JoinParams{ID: id, Client: strings.Repeat("c", 255), Host: "h", SessionTimeout: int64(time.Minute),
 		RebalanceTimeout: int64(time.Minute)}
 	for i := range 100 {
-		j.Names = append(j.Names, fmt.Sprintf("%0*d", core.TopicNameBytesMax, i))
+		j.Names = append(j.Names, fmt.Sprintf("%s%0*d", id, core.TopicNameBytesMax-len(id), i))
 	}
 	return j
 }

@@ -81,17 +81,15 @@ func TestDelayedMessageStaysInTransitWhileCronRunsOvertakeIt(t *testing.T) {
 	}
 }
 
-func TestCronRunsStayInOrderWithBatchesFromBeforeLanes(t *testing.T) {
+func TestCronRunsWaitForABatchFromBeforeLanes(t *testing.T) {
 	n := newNodeWithoutIDMemory(t)
 	n.schedule(record("", "waits", proto.Attributes{ID: []byte("a"), Delay: 1}))
-	for round := range 2 {
+	n.pass(10 * time.Millisecond)
+	n.Owner(n.id).Parts(n.id).Scheduler.MixLanes()
+	for range 4 {
 		n.pass(time.Second)
-		n.pass(time.Second)
-		same(t, "delivered", n.delivered(), nil)
-		if round == 0 {
-			n.Owner(n.id).Parts(n.id).Scheduler.MixLanes()
-		}
 	}
+	same(t, "delivered", n.delivered(), nil)
 	n.setIDMemory(1 << 20)
 	n.pass(500 * time.Millisecond)
 	if runs, delayed := n.deliveredByLane(); len(runs) != 4 || !slices.IsSorted(runs) || len(delayed) != 1 {

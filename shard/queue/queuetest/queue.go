@@ -46,5 +46,3 @@ func QueueMetrics(n *shardtest.Node, id core.PartitionID) progress.QueueStats {
 	n.RunUntilIdle()
 	return n.Owner(id).Snapshot().Queues[0]
 }
-
-func (v olderView) Epoch() uint64 { return v.View.Epoch() - uint64(core.LevelNewest-v.level) }

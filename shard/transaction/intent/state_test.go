@@ -66,7 +66,7 @@ func TestStagedOffsetsJoinAndDoNotBlockReaders(t *testing.T) {
 	r.expect(t, "failed")
 }
 
-// storedState has an open run, a staged offset and an aborted range.
+// storedState has an open run, a staged offset and an aborted range. It is from before gaps were stored.
 const storedState = "010100000000000000000000000000000000" +
 	"000000000000000b000000000000000a000000000000000a000000000000000c00000002" +
 	"001000000000040300010000000200000000000000050000000b01ffffff" +
@@ -103,8 +103,12 @@ func TestReplayAndStoredFormat(t *testing.T) {
 		Intents: []core.IntentID{reserved(0), reserved(9), {Producer: producer(0), Term: 2, Index: 5, Position: 10}},
 		Aborted: []format.AbortedRange{{Producer: producer(0).ID, First: 10, Next: 11}}})
 	r.expect(t, "end 0 false")
-	if got := hex.EncodeToString(s.AppendState(nil)); got != storedState {
-		t.Errorf("the state is stored as\n%s\nwant\n%s", got, storedState)
+	// Today's format sets flagGaps. Before the aborted range, it adds both intents' sizes and the gap [10, 11).
+	const gaps = "0000000000000001" + "0000000000000000" + "0001" + "000000000000000a000000000000000b0000000000000001"
+	const abortedAt = len(storedState) - 64
+	want := "0109" + storedState[4:abortedAt] + gaps + storedState[abortedAt:]
+	if got := hex.EncodeToString(s.AppendState(nil)); got != want {
+		t.Errorf("the state is stored as\n%s\nwant\n%s", got, want)
 	}
 
 	s = newState(&r)
