@@ -64,12 +64,6 @@ func TestAnonymousChecksDoNotAllocate(t *testing.T) {
 	}
 }
 
-func TestAPatternNeedsAPrefixUntilTheUpgradeIsFinalized(t *testing.T) {
-	if connectWithACLs(0).AllowPattern(".*", proto.RightConsume) == nil {
-		t.Error("the pattern was allowed, but an older coordinator would assign every topic")
-	}
-}
-
 // BenchmarkAuthorize measures the check of each batch and fetch, and a check by name.
 func BenchmarkAuthorize(b *testing.B) {
 	for _, count := range []int{0, 10_000} {

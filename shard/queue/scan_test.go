@@ -167,6 +167,7 @@ func TestADenseWindowIsMadeSparse(t *testing.T) {
 		n, id := shardtest.NewQueue(t, 0, "queue.window.max", "20")
 		alter(n, "order="+order)
 		queuetest.Produce(n, id, proto.CodecNone, strings.Repeat(".", 50))
+		n.Own(id, "other", 1) // creates the table of offsets
 		offsets, header := n.Owner(id).Parts(id).Offsets, window.Header{Owner: 1}
 		begin := progress.Write{Entry: offsetstate.Entry{Kind: offsetstate.Queue, Group: "g", Epoch: 1,
 			Queue: (&window.Op{Kind: window.Begin, Identity: 1}).Append(header.Append(nil), 0)}}
