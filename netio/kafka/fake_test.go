@@ -98,7 +98,6 @@ type testView struct {
 	core.View
 	topics []*core.Topic
 	policy *access.Policy
-	level  core.Level // 0 for the newest
 	epoch  uint64
 }
 
@@ -124,7 +123,7 @@ func (v *testView) TopicByID(id core.TopicID) *core.Topic {
 	return nil
 }
 func (v *testView) Epoch() uint64     { return v.epoch }
-func (v *testView) Level() core.Level { return cmp.Or(v.level, core.LevelNewest) }
+func (v *testView) Level() core.Level { return core.LevelNewest }
 
 func (v *testView) QueueGroup(string) *core.QueueGroup      { return nil }
 func (v *testView) QueueGroups(func(*core.QueueGroup) bool) {}

@@ -2,7 +2,6 @@ package native
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"net"
 	"slices"
@@ -132,7 +131,6 @@ func (k *kicks) Kick() { k.count.Add(1) }
 type testView struct {
 	epoch        uint64
 	leadersEpoch uint64
-	level        core.Level // 0 for the newest
 	topics       []*core.Topic
 	policy       *access.Policy
 	others       []core.Broker // besides node 1
@@ -163,7 +161,7 @@ func (v *testView) TopicByID(id core.TopicID) *core.Topic {
 	}
 	return nil
 }
-func (v *testView) Level() core.Level { return cmp.Or(v.level, core.LevelNewest) }
+func (v *testView) Level() core.Level { return core.LevelNewest }
 
 func (v *testView) QueueGroup(string) *core.QueueGroup      { return nil }
 func (v *testView) QueueGroups(func(*core.QueueGroup) bool) {}

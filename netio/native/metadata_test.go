@@ -351,16 +351,14 @@ func TestDescriptionsAreBounded(t *testing.T) {
 	}
 }
 
-func TestMetadataHasTheFailureTimeoutOfAnUpgradedCluster(t *testing.T) {
+func TestMetadataHasTheFailureTimeoutOfACluster(t *testing.T) {
 	for _, c := range []struct {
 		listen string
-		level  core.Level
 		want   uint32
-	}{{"node:9091", core.LevelIntegrity, 300}, {"node:9091", core.LevelProgress, 0}, {"", core.LevelIntegrity, 0}} {
+	}{{"node:9091", 300}, {"", 0}} {
 		config := core.DefaultConfig(core.Machine{CPUs: 1, MemoryBytes: core.GiB})
 		config.Cluster.Listen = c.listen
 		b := newBench(t, benchOptions{settings: func(s *Settings) { s.FailureTiming = NewSettings(&config, 0).FailureTiming }})
-		b.view.level = c.level
 		s, conn := b.connect()
 		if m := decode(t, b.ask(s, conn, 5, &proto.MetadataRequest{}), &proto.MetadataResponse{}); m.FailureTimeoutMs != c.want {
 			t.Errorf("%+v: got a failure timeout of %d ms", c, m.FailureTimeoutMs)

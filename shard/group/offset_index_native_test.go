@@ -31,9 +31,16 @@ func TestNativeCommitDiscardsTheOffsetCopy(t *testing.T) {
 
 func TestOffsetIndexFindsATopicWhoseClaimWasLost(t *testing.T) {
 	n := newCopyingNode(t)
+	other := n.Create("other", 1)
+	commitToOther := func() {
+		later[mail.GroupOffsets](n, "", &mail.GroupOffsets{Op: mail.OffsetsCommit, Generation: -1,
+			Offsets: []mail.GroupOffset{{Topic: other, Offset: 3}}})
+	}
+	allowIndexes := n.preventIndexes()
+	commitToOther()
 	n.storeUnknownOffset(n.fenceEpoch())
-	later[mail.GroupOffsets](n, "", &mail.GroupOffsets{Op: mail.OffsetsCommit, Generation: -1,
-		Offsets: []mail.GroupOffset{{Topic: n.Create("other", 1), Offset: 3}}})
+	allowIndexes()
+	commitToOther()
 	n.pass(2 * time.Second)
 	expect(t, "the copy", n.copied(), 7)
 }
