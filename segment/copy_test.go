@@ -282,21 +282,24 @@ func TestCopyRepairsCorruption(t *testing.T) {
 }
 
 func TestACopyKnowsOnlyRealTrims(t *testing.T) {
-	leader, r := newReplica(t, nil), newReplica(t, nil)
-	leader.lead(1)
-	leader.write(9, 10)
-	leader.commitAll()
-	if err := errors.Join(leader.store.Trim(leader.log, 3), leader.store.SetLogStart(leader.log, 7)); err != nil {
-		t.Fatal(err)
-	}
-	leader.settle()
-	leader.commitAll()
-	leader.settle()
-	r.mustCopy(leader)
-	for _, when := range []string{"before", "after"} {
-		if start, trimmed := r.log.StartOffset(), r.log.KnownTrim(); start != 7 || trimmed != 3 {
-			t.Errorf("%s a restart: the copy starts at %d and is trimmed to %d, want 7 and 3", when, start, trimmed)
+	for level, want := range map[core.Level]core.Offset{core.LevelHandover: 0, core.LevelProgress: 3} {
+		leader, r := newReplica(t, nil), newReplica(t, nil)
+		leader.store.ports.Level = func() core.Level { return level }
+		leader.lead(1)
+		leader.write(9, 10)
+		leader.commitAll()
+		if err := errors.Join(leader.store.Trim(leader.log, 3), leader.store.SetLogStart(leader.log, 7)); err != nil {
+			t.Fatal(err)
 		}
-		r.powerCut()
+		leader.settle()
+		leader.commitAll()
+		leader.settle()
+		r.mustCopy(leader)
+		for _, when := range []string{"before", "after"} {
+			if start, trimmed := r.log.StartOffset(), r.log.KnownTrim(); start != 7 || trimmed != want {
+				t.Errorf("level %d, %s a restart: the copy starts at %d and is trimmed to %d, want 7 and %d", level, when, start, trimmed, want)
+			}
+			r.powerCut()
+		}
 	}
 }

@@ -19,7 +19,8 @@ func (s *Store) Trim(l *Log, before core.Offset) error {
 		return ErrStoreBusy
 	}
 	kind := format.ControlLogStart
-	if before > start && !l.options.Mirror {
+	// Metadata recovery can trim its log before a migration has raised the feature level.
+	if before > start && !l.options.Mirror && s.hasLevel(core.LevelProgress) {
 		kind = format.ControlTrim
 	}
 	return s.moveStart(l, trim{start: before, kind: kind})
