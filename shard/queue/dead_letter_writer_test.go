@@ -301,6 +301,61 @@ func TestDeadLetterWithoutTopic(t *testing.T) {
 	}
 }
 
+// The writer sends no later record until its decision to skip a corrupt one is durable.
+func TestDeadLettersWaitUntilASkipIsDurable(t *testing.T) {
+	n := shardtest.New(t, 2)
+	dead := n.Create("dead", 1).Partitions[0].ID
+	id := n.Create("t", 1, "dead.letter.topic", "dead").Partitions[0].ID
+	fill(n, id, 2, 1, proto.CodecNone)
+	corrupt := n.Batch(shardtest.BatchSpec{Records: 1, Value: 20, Producer: -1})
+	corrupt[len(corrupt)-2] ^= 1
+	if a := n.One(n.ProduceBatch(id, corrupt)); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	d := deadLetteringWindow(n, id, window.New(0, 1))
+	d.die(0, 2, 1)
+	n.RunUntilIdle()
+	if len(d.ops) < 2 || d.ops[1].Kind != window.MarkDead {
+		t.Fatalf("the outcomes are %+v, want the second record to be skipped", d.ops)
+	}
+	if got := deadLetters(n, dead, id); !slices.Equal(got, []int64{0}) {
+		t.Errorf("before the skip is durable: dead-lettered %v, want [0]", got)
+	}
+	d.apply()
+	n.RunUntilIdle()
+	if got := deadLetters(n, dead, id); !slices.Equal(got, []int64{0, 1}) {
+		t.Errorf("after the skip is durable: dead-lettered %v, want [0 1]", got)
+	}
+}
+
+// A record is skipped because there is no dead-letter topic. Then one is set, and a power loss undoes
+// the skip. The record must now be dead-lettered, and must not be mistaken for a duplicate because of
+// a record that failed after it.
+func TestSkippedRecordIsDeadLetteredAfterAPowerLoss(t *testing.T) {
+	n := shardtest.New(t, 2)
+	dead, id := n.Create("dead", 1).Partitions[0].ID, n.Create("t", 1).Partitions[0].ID
+	fill(n, id, 2, 1, proto.CodecNone)
+	before := deadLetteringWindow(n, id, window.New(0, 1))
+	before.die(0)
+	n.RunUntilIdle()
+	if len(before.ops) != 1 || before.ops[0].Kind != window.MarkDead {
+		t.Fatalf("the outcomes are %+v, want the record to be skipped", before.ops)
+	}
+	if a := n.Admin(&proto.AlterTopicRequest{Name: "t",
+		Set: []proto.TopicConfig{{Key: "dead.letter.topic", Value: "dead"}}}); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	before.die(1)
+	n.RunUntilIdle()
+	shardtest.PowerLoss(n)
+	d := deadLetteringWindow(n, id, before.w) // without the lost ops
+	d.b.Schedule()
+	wait(n, d, 2)
+	if got := deadLetters(n, dead, id); !slices.Equal(got, []int64{0, 1}) {
+		t.Errorf("dead-lettered %v, want [0 1]", got)
+	}
+}
+
 // Thousands of failed records are dead-lettered in batches of hundreds, without blocking the
 // shard's other work.
 func TestDeadLettersAreBatched(t *testing.T) {
