@@ -61,9 +61,7 @@ func (n *kafkaNode) formWide(t *testing.T, members int, topics []string) (assign
 			n.join(fmt.Sprint(i), joinWith("", subscriptionTo(shuffled)))
 		}
 	}
-	view := n.View
 	n.pass(2 * time.Second)
-	n.View = view // a cluster has published another, without the test's feature level
 	expect(t, "members", len(leader().Metadata), members)
 	want := subscriptionTo(topics)
 	for _, metadata := range leader().Metadata {
@@ -86,6 +84,27 @@ func TestWideClassicGroupSurvivesAPowerLoss(t *testing.T) {
 		m := wide.Build(fits).(*kmsg.DescribeGroupsResponseGroup).Members[0]
 		expect(t, "described subscription", bytes.Equal(m.ProtocolMetadata, subscriptionTo(want)), true)
 		expect(t, "described assignment", string(m.MemberAssignment), string(assignments[0]))
+	}
+}
+
+func TestClassicGroupTooLargeToStoreRebalancesAfterARestart(t *testing.T) {
+	n, topics := newKafkaNode(t, 1), group.TableNames(10_000)
+	subscription := subscriptionTo(topics)
+	expect(t, "the names don't fit in a record", len(subscription) > core.GroupRecordBytesMax, true)
+	n.formWide(t, 3, topics)
+	c, used := coordinatorOf(n.Node, "g"), ledger.Usage{}
+	c.CountMemory(&used)
+	expect(t, "only an outline is stored", len(c.AppendState(nil)) < 1000, true)
+	expect(t, "the rest is counted", used[ledger.Groups] > len(subscription), true)
+	shardtest.PowerLoss(n.Node)
+	expect(t, "heartbeat", n.beat("2", 1), rebalanceInProgress)
+	expect(t, "commit", n.offsets(mail.OffsetsCommit, "2", 1, 0)[0].RejectCode, 0)
+	leader := later[mail.WideJoin](n, "", joinWith("0", subscription))
+	n.join("", joinWith("1", subscription))
+	n.join("", joinWith("2", subscription))
+	expect(t, "members", len(leader().Metadata), 3)
+	for _, metadata := range leader().Metadata {
+		expect(t, "the leader sees the subscription", bytes.Equal(metadata.AppendTo(nil), subscription), true)
 	}
 }
 
