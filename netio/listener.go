@@ -97,7 +97,7 @@ func (l *Listener) listenAll(hosts []string, log *slog.Logger) ([]*net.TCPListen
 		return nil, errors.Join(absent...)
 	}
 	for _, err := range absent {
-		log.Info("an address of the host's name is not one of this machine; the others are served",
+		log.Info("not listening on one of the host name's addresses, because it is not local",
 			"error", err.Error())
 	}
 	return open, nil

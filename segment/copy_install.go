@@ -172,7 +172,7 @@ func (c *Copy) install() {
 	s.logs.activate(l)
 	if !c.freesSpace {
 		s.stats.Copies++
-		s.log.Info("a replica was filled by a copy",
+		s.log.Info("installed a copy of a partition from another node",
 			append(l.logAttrs(), "start", l.start, "end", l.end,
 				"bytes", l.SizeBytes())...)
 	}

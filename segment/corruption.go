@@ -15,14 +15,14 @@ import (
 
 // Log messages that describe how corruption was found.
 const (
-	msgCorruptLog     = "a log is damaged below its durable point"
-	msgCorruptSegment = "a sealed segment is damaged"
-	msgCorruptRead    = "a read met damage"
+	msgCorruptLog     = "recovery found corrupt or missing data in a partition"
+	msgCorruptSegment = "a segment file is corrupt"
+	msgCorruptRead    = "a read found corrupt data"
 	msgScrubOutage    = "the scrubber cannot read part of a segment; will retry"
 	msgMissingRecords = "stored records are missing"
 	msgCorruptHeader  = "a segment's header was corrupt; rewriting it"
-	msgCorruptIndex   = "an index file is damaged and is made again from its segment"
-	msgCorruptState   = "a state file is damaged; an older one and the log stand in for it"
+	msgCorruptIndex   = "rebuilding a corrupt index file; nothing is lost"
+	msgCorruptState   = "ignoring a corrupt state file; nothing is lost"
 )
 
 // harmlessCorruptionsMax limits how many harmless corruptions (those that lost no records) a log

@@ -60,7 +60,7 @@ func (j *spaceJob) Done() {
 			"low", low)
 	case s.full && j.free >= high:
 		s.full = false
-		s.log.Info("space has returned: appends are accepted", "free", j.free, "high", high)
+		s.log.Info("the disk has free space again, so producers can write", "free", j.free, "high", high)
 	}
 	if s.mostFree = max(s.mostFree, j.free); !s.full {
 		s.mostFree, s.backlogBytes, s.trimmedBytes = 0, 0, 0

@@ -99,7 +99,7 @@ func (s *logLists) fail(l *Log, err error) {
 	if errors.Is(err, core.ErrDiskFull) {
 		s.space.markFull(err)
 	} else {
-		s.log.Error("a segment write failed; the partition returns to its durable point", "log",
+		s.log.Error("a segment write failed; rejecting the partition's unacknowledged writes", "log",
 			l.id.String(), "error", err)
 	}
 	if l.state == logDropped {

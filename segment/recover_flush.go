@@ -164,7 +164,7 @@ func (r *recovery) rewrite(source *replay.Source, frames []recoveredFrame) error
 	s, l := r.store, r.log
 	old := l.active()
 	first := &frames[0]
-	s.log.Warn("a segment lost frames that the journal still holds; they are written to a new one",
+	s.log.Warn("restoring a segment's missing data from the journal",
 		"log", l.id.String(), "file", old.path, "index", first.Index)
 	g := s.newSegment(l, l.nextSegment, first.Base, first.Index, s.nextSalt())
 	l.nextSegment++

@@ -175,7 +175,7 @@ func (r *recovery) logTruncation(expected core.Index) {
 	n := len(r.frames)
 	if n > 0 && r.frames[n-1].Index >= expected || len(r.hasTornTail) > 0 && !r.store.replay.Clean {
 		r.store.stats.TailsTruncated++
-		r.store.log.Info("the torn tail of a log was cut", "log", r.log.id.String(), "index",
+		r.store.log.Info("discarded an incomplete write at the end of a partition", "log", r.log.id.String(), "index",
 			expected)
 	}
 }

@@ -10,7 +10,7 @@ import (
 // Startup after a kill logs one line that summarizes what was recovered, even if nothing was
 // truncated. Startup after a clean shutdown, or in a new directory, does not.
 func TestRecoveryLogsASummary(t *testing.T) {
-	const line = "recovered after an end that was not clean"
+	const line = "recovered from a crash"
 	var out bytes.Buffer
 	r := newFixture(t, func(o *storeFixtureOptions) { o.said = slog.New(slog.NewTextHandler(&out, nil)) })
 	o := r.serve(16)[0]

@@ -411,7 +411,7 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		}
 	default: // an error such as running out of descriptors does not indicate corruption
 		c.cursor.failed = true
-		c.log.Warn("a sealed segment could not be read again", "file", j.Path, "error", j.Err)
+		c.log.Warn("the scrubber cannot read a segment file; will retry on its next pass", "file", j.Path, "error", j.Err)
 	}
 	if j.IndexErr != nil {
 		if c.reportDerivedFile(l, g.stem()+format.IndexExtension, j.IndexErr, msgCorruptIndex) {

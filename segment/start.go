@@ -13,7 +13,7 @@ func (s *Store) Start() {
 	if r := s.replay; !r.Clean && r.Sequence > 0 {
 		// Log this even if nothing was truncated: after a crash, operators want to see that
 		// recovery ran and how much it restored.
-		s.log.Info("recovered after an end that was not clean", "logs", len(s.logs.byID), "frames",
+		s.log.Info("recovered from a crash", "logs", len(s.logs.byID), "frames",
 			s.stats.RecoveredFrames, "bytes", s.stats.RecoveredBytes,
 			"torn_groups", r.TornGroups, "tails_cut", s.stats.TailsTruncated, "damages",
 			s.stats.Corruptions+s.stats.JournalCorruptions,

@@ -35,7 +35,7 @@ func (s *clockMonitor) start() {
 	s.steady, gap, counted = s.dataDir.SteadyClock(s.ports.Clock, s.options.ClockJumpNanos)
 	if s.shard == clockSaverShard && (gap-counted > s.options.ClockJumpNanos ||
 		gap < -s.options.ClockJumpNanos) {
-		s.log.Warn("the wall clock moved while the broker was down, and nothing vouches for it: ages do not count that time",
+		s.log.Warn("the system clock may be wrong, so retention ignores the broker's downtime",
 			"gap_seconds", gap/1e9)
 	}
 	if s.shard == clockSaverShard {
@@ -83,7 +83,7 @@ func (s *clockMonitor) observe(wall, mono int64) {
 		skew < -s.options.ClockJumpNanos; jumped != s.jumped {
 		s.jumped = jumped
 		if jumped {
-			s.log.Warn("the wall clock was set: ages go on by the monotonic clock", "apart_seconds",
+			s.log.Warn("the system clock jumped; retention ignores the jump", "apart_seconds",
 				skew/1e9)
 		} else {
 			s.log.Info("the wall clock agrees with the monotonic clock again", "apart_seconds",

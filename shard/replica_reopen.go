@@ -96,7 +96,7 @@ func (o *reopener) try(u *unopenedReplica) {
 // failed ends an attempt. Startup has logged the first error, so only one that ends the retries is logged.
 func (o *reopener) failed(u *unopenedReplica) {
 	if p := u.replica.applied; !u.log.Temporary() {
-		o.machine.Ports.Log.Error("a partition cannot serve", "error", p.openError(u.log.Err))
+		o.machine.Ports.Log.Error("a partition is unavailable, because it cannot be opened", "error", p.openError(u.log.Err))
 	}
 	u.busy = false
 	o.add(u)

@@ -22,7 +22,7 @@ func TestAnIdleGroupExpiresAtTheDestinationOnlyIfTheSourceHasDeletedIt(t *testin
 		must(t, source.admin.DeleteGroup(source.ctx, group))
 		destination.awaitCommitted(group, "orders", -1)
 	}
-	expired := strings.Join(regexp.MustCompile("were forgotten.*").FindAllString(node.Logged(), -1), "\n")
+	expired := strings.Join(regexp.MustCompile("deleted groups and their offsets.*").FindAllString(node.Logged(), -1), "\n")
 	if !strings.Contains(expired, "deleted-first") || strings.Contains(expired, `"idle"`) {
 		t.Errorf("want only the deleted groups to expire, got:\n%s", expired)
 	}

@@ -79,7 +79,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	defer dir.Close()
 	b.dir, b.clock = dir, core.NewSystemClock()
 	if errors.Is(missing, os.ErrNotExist) {
-		log.Info("the data folder is new; its journal takes storage.journal-size for each shard at once",
+		log.Info("created a data directory and preallocated storage.journal-size for each shard",
 			"data_dir", cfg.Storage.DataDir, "journal_size", cfg.Storage.JournalSize.String(),
 			"shards", cfg.Broker.Shards)
 	}

@@ -91,7 +91,7 @@ func (d descriptors) capConnections(c *core.Config, log *slog.Logger) {
 	if d.connections >= c.Network.MaxConnections {
 		return
 	}
-	log.Warn("fewer connections are served than network.max-connections allows: file descriptors are limited",
+	log.Warn("the file descriptor limit is too low for network.max-connections; raise ulimit -n",
 		"max_connections", c.Network.MaxConnections, "served", d.connections)
 	c.Network.MaxConnections = d.connections
 }

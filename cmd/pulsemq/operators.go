@@ -31,8 +31,7 @@ type operators struct {
 // keepEvents sets up a log whose most recent lines operators can query.
 func (b *broker) keepEvents(log *slog.Logger) *slog.Logger {
 	b.operators.monitor = admin.NewMonitor()
-	both := slog.NewMultiHandler(log.Handler(), b.operators.events.Handler())
-	b.log = slog.New(meaningHandler{both})
+	b.log = slog.New(slog.NewMultiHandler(log.Handler(), b.operators.events.Handler()))
 	return b.log
 }
 

@@ -95,7 +95,7 @@ func (s *session) logDone(c *change) {
 
 func (s *session) logNoResponse(c *change) {
 	s.audit(c, core.AuditUnknown)
-	s.log(slog.LevelInfo, "a change goes on whose client has not waited for it",
+	s.log(slog.LevelInfo, "a change may still take effect, although its client stopped waiting",
 		append([]any{"change", c.message}, c.attrs...))
 }
 
@@ -128,7 +128,7 @@ func (s *session) warnIfTopicsMissing(m *proto.JoinGroupRequest) {
 	}
 	if r := s.reactor; len(missing) > 0 && r.Uptime() >= r.quietUntil {
 		r.quietUntil = max(r.quietUntil, r.Uptime()-missingTopicsBurst*missingTopicsInterval) + missingTopicsInterval
-		s.log(slog.LevelWarn, "a group is to read topics that do not exist; it waits until they do",
+		s.log(slog.LevelWarn, "a group is waiting for topics that do not exist",
 			[]any{"group", m.Group, "topics", missing})
 	}
 }

@@ -402,7 +402,7 @@ func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error
 			// At least the first of the missing groups was durable.
 			missing := min(r.Synced, g.Sequence-1)
 			r.recordLost(r.Last+1, missing)
-			log.Error("the journal is damaged: groups that were synced are missing", "first",
+			log.Error("the journal is corrupt: synced writes are missing", "first",
 				r.Last+1, "last", missing, "before", g.file.Path, "position", g.Position)
 			r.Last = missing
 		}
@@ -418,12 +418,12 @@ func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error
 				continue
 			}
 			r.recordLost(g.Sequence, g.Sequence)
-			log.Error("the journal is damaged: a group that was synced is bad", "sequence",
+			log.Error("the journal is corrupt: a synced write is invalid", "sequence",
 				g.Sequence, "file", g.file.Path, "position", g.Position)
 		}
 		if g.repaired {
 			r.Repaired++
-			log.Error("the journal is damaged: a group had a hurt header, which its checksum restored; nothing is lost",
+			log.Error("repaired a corrupt header in the journal; nothing is lost",
 				"sequence", g.Sequence, "file", g.file.Path, "position", g.Position)
 		}
 		torn = false
@@ -443,7 +443,7 @@ func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error
 	}
 	if r.TornGroups > 0 {
 		r.Clean = false
-		log.Info("the journal's torn end was cut", "groups", r.TornGroups, "last", r.Last)
+		log.Info("discarded an incomplete write at the end of the journal", "groups", r.TornGroups, "last", r.Last)
 	}
 	return r.collectFrames(d, accepted)
 }

@@ -296,7 +296,7 @@ func (c *Coordinator) logExpired() {
 		return
 	}
 	m := c.shard()
-	m.Ports.Log.Info("groups without members were forgotten, with what they had committed", "count",
+	m.Ports.Log.Info("deleted groups and their offsets, because they were idle for offsets.retention", "count",
 		len(c.expired),
 		"groups", c.expired[:min(len(c.expired), expiredNamesMax)], "offsets_retention",
 		m.Options.OffsetsRetention.String())

@@ -126,7 +126,7 @@ func TestClockChangeExpiresNoGroupEarly(t *testing.T) {
 	if s := n.MustCommittedOffset(id, mail.CommittedOffset{Group: "stopped"}); s.Offset != -1 {
 		t.Fatalf("after its time %d is committed", s.Offset)
 	}
-	if !strings.Contains(decoded.String(), "groups without members were forgotten") ||
+	if !strings.Contains(decoded.String(), "deleted groups and their offsets") ||
 		!strings.Contains(decoded.String(), "stopped") {
 		t.Errorf("the log says %q of the group that was forgotten", decoded.String())
 	}

@@ -34,7 +34,7 @@ func (d DirDisks) Driver(waker core.Waker) (core.DiskDriver, error) {
 	driver, choice, err := d.Dir.Driver(waker, disk.Limits{})
 	if err == nil && choice.Unavailable != nil && d.Log != nil {
 		d.warned.Do(func() {
-			d.Log.Warn("io_uring cannot be used: worker threads do the disk's work, which is slower",
+			d.Log.Warn("io_uring is unavailable; using worker threads for disk I/O, which is slower",
 				"reason", choice.Unavailable.Error())
 		})
 	}

@@ -349,7 +349,7 @@ func (n *Node) afterOpening() {
 		return cmp.Compare(a.Error(), b.Error())
 	})
 	for _, err := range n.Unavailable {
-		n.options.Log.Error("a partition cannot serve", "error", err)
+		n.options.Log.Error("a partition is unavailable, because it cannot be opened", "error", err)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // boot starts the Raft node, once the store accepts records.
 func (rn *raftNode) boot() error {
 	rn.service.level.init(&rn.shard.Ports, rn.service.state.FeatureLevel())
-	rn.shard.Ports.Log.Info("the node looks for its cluster",
+	rn.shard.Ports.Log.Info("this node is looking for its cluster",
 		"metadata_epoch", rn.service.state.Epoch())
 	rn.shard.ReadClock() // recovery may have taken a while
 	rn.bootedAt = rn.shard.Now

@@ -445,7 +445,7 @@ func TestPeersRestoreAJournalWriteWhoseHeaderIsBeyondRepair(t *testing.T) {
 		}
 		s.start(n)
 		s.Sleep(5e9)
-		if s.expectAll(); s.count("the journal is damaged: groups that were synced are missing") == 0 {
+		if s.expectAll(); s.count("the journal is corrupt: synced writes are missing") == 0 {
 			t.Error("the journal has lost no write")
 		}
 	})

@@ -8,13 +8,13 @@ import (
 
 // UnreadablePartition is logged at startup for a partition whose files cannot be read. The node serves
 // its other partitions, and a retry, a restart or a replacement recovers this one.
-const UnreadablePartition = "a partition cannot serve"
+const UnreadablePartition = "a partition is unavailable, because it cannot be opened"
 
 // ReplacedReplica is logged when such a partition's replica starts over.
 const ReplacedReplica = "quarantined a replica that cannot be opened; it will be copied from its leader"
 
 // CopiedReplica is logged by a follower that has installed a copy.
-const CopiedReplica = "a replica was filled by a copy"
+const CopiedReplica = "installed a copy of a partition from another node"
 
 // loggedEvents are the log lines that show that a fault has taken effect.
 var loggedEvents = map[string]Counter{

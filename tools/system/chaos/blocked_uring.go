@@ -26,7 +26,7 @@ func lackLauncher(*env) error {
 }
 
 // fallbackLine is what the log says when worker threads take over.
-const fallbackLine = "io_uring cannot be used: worker threads do the disk's work, which is slower"
+const fallbackLine = "io_uring is unavailable; using worker threads for disk I/O, which is slower"
 
 func runBlockedUring(ctx context.Context, s *env) error {
 	for _, rejection := range []struct {

@@ -27,7 +27,7 @@ const (
 	connectionsMax = 12
 	// fewerLine is what the log says when there are not descriptors enough for the connections that
 	// are allowed.
-	fewerLine = "fewer connections are served than network.max-connections allows: file descriptors are limited"
+	fewerLine = "the file descriptor limit is too low for network.max-connections; raise ulimit -n"
 )
 
 func runDescriptorLimit(ctx context.Context, s *env) error {

@@ -159,7 +159,7 @@ func (m *virtualMachine) round(ctx context.Context, w *workload, number int) err
 	if err := m.boot(planCrash(number+1).driver, min(m.host.cpus, max(runtime.NumCPU(), 2))); err != nil {
 		return err
 	}
-	if !strings.Contains(m.Logged(), "recovered after an end that was not clean") {
+	if !strings.Contains(m.Logged(), "recovered from a crash") {
 		return fmt.Errorf("the broker did not notice the crash:\n%s", m.Said())
 	}
 	stop()

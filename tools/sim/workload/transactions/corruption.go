@@ -196,7 +196,7 @@ func (r *Run) watchLog(_ *world.Node, line slog.Record) {
 	switch line.Message {
 	case world.CopiedReplica:
 		r.Count(eventReplicaCopy)
-	case "a log is damaged below its durable point", "a sealed segment is damaged":
+	case "recovery found corrupt or missing data in a partition", "a segment file is corrupt":
 		r.Counts[eventCorruptionFound] = 1
 	case "a partition lost the outcome of a transaction and has aborted its part; committed messages, offsets or job acknowledgments may be missing":
 		r.Count(eventAbortInDoubt)
