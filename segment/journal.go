@@ -578,7 +578,7 @@ func (g *journalGroup) Complete(op *core.DiskOp) {
 	if op.Err != nil && j.err == nil {
 		j.err = fmt.Errorf("%w: %s at byte %d of %s (journal write %d): %w", ErrJournalFailed, op.Kind,
 			g.write.Offset, j.current.path, g.sequence, op.Err)
-		j.log.Error("a journal write failed, so the broker is exiting", "error", j.err)
+		j.log.Error("a journal write or fsync failed, so the broker is exiting", "error", j.err)
 	}
 	// A group counts as written only after all earlier groups are. Replay stops at the first gap,
 	// so a group that overtook the others would be lost with them.

@@ -73,7 +73,7 @@ var rotFault = diskFault{"rot",
 			// an index or a state that is not read again rots unseen, and is missed by nobody
 			return nil
 		}
-		if err := p.surfaced(mark, "damage"); err != nil {
+		if err := p.surfaced(mark, "corrupt"); err != nil {
 			return fmt.Errorf("%v changed, and %w", positions, err)
 		}
 		return nil
