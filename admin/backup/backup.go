@@ -121,10 +121,10 @@ func (j *Job) readSnapshot(ctx context.Context, m *Manifest) (s *snapshot, err e
 	if s.deadLetters, err = j.deadLettersByTopic(ctx); err != nil {
 		return nil, err
 	}
-	if s.queues, err = j.queueSettings(ctx); err == nil {
-		s.scheduled, err = j.backUpScheduled(ctx, m)
+	if s.queues, err = j.queueSettings(ctx); err != nil {
+		return nil, err
 	}
-	if err != nil && !errors.Is(err, pulsemq.ErrUnknownCommand) { // an older broker has neither
+	if s.scheduled, err = j.backUpScheduled(ctx, m); err != nil {
 		return nil, err
 	}
 	if s.topics, s.leftOut, err = j.cutTopics(ctx); err != nil {

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -27,15 +26,11 @@ func (j *Job) deadLettersByTopic(ctx context.Context) (map[pulsemq.TopicID]map[u
 	return all, err
 }
 
-// readDeadLetters returns a partition's replayed and discarded messages. Below feature level 9, the replays'
-// groups have that information.
+// readDeadLetters returns a partition's replayed and discarded messages.
 func (j *Job) readDeadLetters(ctx context.Context, topic string, partition uint32) (ranges []DeadLetters, _ error) {
 	d, err := within(ctx, j, func(ctx context.Context) (pulsemq.DeadLetters, error) {
 		return j.Client.Admin().DescribeDeadLetters(ctx, topic, partition)
 	})
-	if errors.Is(err, pulsemq.ErrUnknownCommand) || err == nil && !d.CanMark {
-		return nil, nil
-	}
 	for _, r := range d.Ranges {
 		ranges = append(ranges, DeadLetters{r.BaseOffset, r.NextOffset, r.State == pulsemq.DeadLetterDiscarded})
 	}

@@ -15,14 +15,11 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// readJobs adds the states of a queue group's jobs in one partition, unless the broker is older than 0.5.
+// readJobs adds the states of a queue group's jobs in one partition.
 func (j *Job) readJobs(ctx context.Context, g *Group, topic string, number uint32) error {
 	s, err := jobstate.Native(j.Client.Admin(), topic, number, j.Timeout).Export(ctx, g.Name)
 	if s != nil {
 		g.Jobs[number], g.states[number] = s.Encode(), s
-	}
-	if errors.Is(err, pulsemq.ErrUnknownCommand) {
-		return nil
 	}
 	return err
 }
@@ -81,23 +78,6 @@ func (t *Topic) warnOfSkipped(group string, number uint32, offset int64) {
 	if next > offset {
 		t.warn("group %q skips %s in partition %d that the backup doesn't have", group, words.Counted(next-offset, "offset"), number)
 	}
-}
-
-// prepareImport drops the states of a new topic's jobs if the cluster can't import them.
-func (j *Job) prepareImport(ctx context.Context, t *Topic) error {
-	switch can, err := within(ctx, j, j.Client.Admin().CanImport); {
-	case err != nil:
-		return err
-	case !can:
-		t.warn("finished jobs may run again and dead jobs are not kept, because the cluster is below feature level 10")
-		t.Archived = Archived{}
-		for i := range t.Groups {
-			t.Groups[i].states = nil
-		}
-	case t.Archived.Run > 0:
-		return j.reserveOffsets(ctx, t)
-	}
-	return nil
 }
 
 func (j *Job) setMirror(ctx context.Context, t *Topic, on bool) error {

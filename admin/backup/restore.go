@@ -202,12 +202,14 @@ func (t *Topic) loadingSettings() map[string]string {
 	settings := map[string]string{"durability": "sync", "message.timestamp.type": "create",
 		"retention.ms": "unlimited", "retention.bytes": "unlimited",
 		cleanupKey: "delete", "message.timestamp.ahead.max.ms": "unlimited", sizeKey: strconv.Itoa(largest)}
-	// Brokers below feature level 3 reject the next two.
 	if t.hasAttributes() {
 		settings["dedup.window.ms"] = "0"
 	}
 	if t.Settings["message.ttl.ms"] != "" {
 		settings["message.ttl.ms"] = "unlimited"
+	}
+	if compacts(t.Settings) { // a tiered topic can't change its cleanup policy, and tiering may be the default
+		settings[tieredKey] = "false"
 	}
 	if t.Settings["queue.groups"] != "" { // a group may be older than the list
 		settings["queue.groups"] = ""
@@ -215,28 +217,11 @@ func (t *Topic) loadingSettings() map[string]string {
 	return settings
 }
 
-// postponeTiering turns tiering off in a compacted topic's loading settings, because a tiered topic can't change
-// its cleanup policy. Tiering may also be the target's default.
-func (j *Job) postponeTiering(ctx context.Context, t *Topic, loading map[string]string) error {
-	if policy := t.Settings[cleanupKey]; policy == "" || policy == loading[cleanupKey] {
-		return nil
-	}
-	err := j.createTopic(ctx, t, pulsemq.TopicSpec{Config: map[string]string{tieredKey: "false"}, ValidateOnly: true})
-	if errors.Is(err, pulsemq.ErrInvalidConfig) { // the target is too old for tiering
-		return nil
-	}
-	loading[tieredKey] = "false"
-	return err
-}
-
 func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	settings := t.restoredSettings()
 	// Scheduled messages may also be older than the limits, so those take effect last.
 	final, limits := pulsemq.TopicChange{Set: map[string]string{}}, pulsemq.TopicChange{Set: map[string]string{}}
 	loading := t.loadingSettings()
-	if err := j.postponeTiering(ctx, t, loading); err != nil {
-		return err
-	}
 	for key, value := range loading {
 		change := &final
 		if t.Scheduled.Run > 0 && slices.Contains(lateKeys, key) {
@@ -250,8 +235,8 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 		settings[key] = value
 	}
 	err := j.createTopic(ctx, t, pulsemq.TopicSpec{Config: settings})
-	if err == nil && (hasStates(t.Groups) || t.Archived.Run > 0) {
-		err = j.prepareImport(ctx, t)
+	if err == nil && t.Archived.Run > 0 {
+		err = j.reserveOffsets(ctx, t)
 	}
 	for i := 0; i < len(t.Partitions) && err == nil; i++ {
 		err = j.restorePartition(ctx, t, uint32(i))
@@ -402,10 +387,5 @@ func (j *Job) restoreNegativeCommits(ctx context.Context, t *Topic, g Group) err
 	for number, offset := range g.Negative {
 		offsets = append(offsets, pulsemq.GroupOffset{Topic: t.Name, Partition: number, Committed: -1, NegativeCommit: offset, OwnerEpoch: anyOwner})
 	}
-	err := j.Client.Admin().ReplaceGroupOffsets(ctx, g.Name, offsets)
-	if errors.Is(err, pulsemq.ErrInvalidRequest) {
-		t.warn("the negative commits of group %q are not restored, because the cluster needs release 0.9", g.Name)
-		return nil
-	}
-	return err
+	return j.Client.Admin().ReplaceGroupOffsets(ctx, g.Name, offsets)
 }

@@ -13,8 +13,7 @@ import (
 // mayHaveTransactions returns false only if the cluster has never had a transaction.
 func (j *Job) mayHaveTransactions(ctx context.Context) bool {
 	_, err := j.describeNow(ctx, core.TransactionsTopic)
-	// Brokers before 0.3 reject the topic's name.
-	return !errors.Is(err, pulsemq.ErrUnknownTopic) && !errors.Is(err, pulsemq.ErrInvalidName)
+	return !errors.Is(err, pulsemq.ErrUnknownTopic)
 }
 
 // awaitTransactions waits until the transactions that were open when p was described have ended, and

@@ -14,7 +14,6 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -57,11 +56,6 @@ func (j *Job) BackUpUsers(ctx context.Context) (UsersSummary, error) {
 	}
 	principals := slices.DeleteFunc(all.Principals,
 		func(p pulsemq.Principal) bool { return access.BuiltIn(p.Name) })
-	if !all.Complete || slices.ContainsFunc(principals, func(p pulsemq.Principal) bool {
-		return len(p.Secrets) > 0 && len(p.Secrets[0].Salt) > 0 && len(p.Secrets[0].StoredKey) == 0
-	}) {
-		return UsersSummary{}, errors.New("the broker did not return password verifiers: upgrade it to release 0.3 or later")
-	}
 	if err := os.MkdirAll(j.Dir, 0o700); err != nil {
 		return UsersSummary{}, err
 	}
@@ -132,9 +126,6 @@ func (j *Job) RestoreUsers(ctx context.Context) (UsersSummary, error) {
 	acls, skipped := planACLs(stored.ACLs, existing.ACLs, s.Kept)
 	s.ACLs, s.SkippedACLs = len(acls), skipped
 	batches := append(pulsemq.SplitAccessChanges(acls), planUsers(principals, time.Now())...)
-	if err := j.checkUsersLevel(ctx, batches); err != nil {
-		return s, err
-	}
 	for _, changes := range batches {
 		if err := j.alterAccess(ctx, changes); err != nil {
 			return s, fmt.Errorf("not all users were restored (run the restore again): %w", err)
@@ -163,31 +154,6 @@ func (j *Job) alterAccess(ctx context.Context, changes []pulsemq.AccessChange) e
 		return nil, j.Client.Admin().AlterAccess(ctx, changes...)
 	})
 	return err
-}
-
-func (j *Job) checkUsersLevel(ctx context.Context, batches [][]pulsemq.AccessChange) error {
-	return checkLevel(batches, func() (core.Level, error) {
-		c, err := within(ctx, j, j.Client.Admin().DescribeCluster)
-		return core.Level(c.Level), err
-	})
-}
-
-// checkLevel returns an error unless the cluster can store all changes. A broker below
-// core.LevelSafeguards accepts a password with a SCRAM-SHA-512 verifier, but doesn't store the verifier.
-func checkLevel(batches [][]pulsemq.AccessChange, clusterLevel func() (core.Level, error)) error {
-	needed := (&access.Alteration{Changes: slices.Concat(batches...)}).Level()
-	if needed < core.LevelSafeguards {
-		return nil
-	}
-	level, err := clusterLevel()
-	if err != nil {
-		return fmt.Errorf("no users were restored, because the cluster's feature level could not be checked: %w", err)
-	}
-	if level < needed {
-		return fmt.Errorf("no users were restored: the backup has SCRAM-SHA-512 credentials, ACLs, quotas or transaction grants that need feature level %d, but the cluster is at level %d; upgrade it and run pulsectl upgrade finalize first",
-			needed, level)
-	}
-	return nil
 }
 
 // planACLs returns the changes that add the missing ACLs, denies first. It skips the allows of the

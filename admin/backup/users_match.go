@@ -28,11 +28,7 @@ func (j *Job) MatchUsers(ctx context.Context, keep []string) (UsersSummary, *spe
 	if err != nil {
 		return s, nil, fmt.Errorf("no users were changed to match the backup in %s: %w", j.Dir, err)
 	}
-	batches := pulsemq.SplitAccessChanges(plan.Changes)
-	if err := j.checkUsersLevel(ctx, batches); err != nil {
-		return s, nil, err
-	}
-	for _, changes := range batches {
+	for _, changes := range pulsemq.SplitAccessChanges(plan.Changes) {
 		if err := j.alterAccess(ctx, changes); err != nil {
 			return s, nil, fmt.Errorf("not all users match the backup (run the restore again): %w", err)
 		}

@@ -3,13 +3,11 @@ package backup
 import (
 	"bytes"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
@@ -85,37 +83,5 @@ func TestEveryVerifierAndQuotaIsRestored(t *testing.T) {
 	}
 	if got, want := encode(restored), encode(original); !bytes.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestARestoreIsRejectedIfTheClusterWouldDropVerifiers(t *testing.T) {
-	secret, err := sasl.Verifier("the password of this user", []byte("sixteen bytes..."))
-	if err != nil {
-		t.Fatal(err)
-	}
-	check := func(level core.Level) error {
-		user := pulsemq.Principal{Name: "user:ops", Secrets: []proto.AccessSecret{*secret}}
-		return checkLevel(planUsers([]pulsemq.Principal{user}, time.Unix(0, 0)),
-			func() (core.Level, error) { return level, nil })
-	}
-	if err := check(core.LevelCluster); !strings.Contains(fmt.Sprint(err), "upgrade finalize") {
-		t.Errorf("at level %d: got %v, want advice to finalize the upgrade", core.LevelCluster, err)
-	}
-	if err := check(core.LevelSafeguards); err != nil {
-		t.Errorf("at level %d: %v", core.LevelSafeguards, err)
-	}
-	secret.Verifiers = nil // as in a backup of a cluster below that level
-	if err := check(core.LevelCluster); err != nil {
-		t.Errorf("with only SCRAM-SHA-256: %v", err)
-	}
-}
-
-func TestTransactionGrantsAreRestoredOnlyAtTheirFeatureLevel(t *testing.T) {
-	grant := proto.AccessGrant{Right: proto.RightProduce, Resource: proto.ResourceTransaction, Name: "billing"}
-	plan := planUsers([]pulsemq.Principal{{Name: "role:billing", Grants: []proto.AccessGrant{grant}}}, time.Unix(0, 0))
-	for level, allowed := range map[core.Level]bool{core.LevelSafeguards: false, core.LevelTransactions: true} {
-		if err := checkLevel(plan, func() (core.Level, error) { return level, nil }); (err == nil) != allowed {
-			t.Errorf("at level %d: got %v, want success to be %v", level, err, allowed)
-		}
 	}
 }
