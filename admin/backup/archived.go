@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/jobarchive"
@@ -20,8 +18,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-// Archived holds the dead jobs that a topic's groups had archived at its last backup. Their messages may be gone,
-// so a restore gives them offsets of their own, below those of the partition's messages.
+// Archived holds the dead jobs that a topic's groups had archived at its last backup. Their messages may be gone
+// from the log. Each record's headers have the job's group, partition and offset.
 type Archived struct {
 	Run  int              `json:"run"` // as in Scheduled; 0 if there were none
 	File Partition        `json:"file"`
@@ -175,58 +173,34 @@ func (a *archiveCopy) add(ctx context.Context, number uint32, g *groupArchive, w
 }
 
 func (a *archiveCopy) open() (*writer, error) {
-	if err := os.MkdirAll(filepath.Dir(a.path), 0o700); err != nil {
+	if err := a.job.files().MkdirAll(filepath.Dir(a.path)); err != nil {
 		return nil, err
 	}
-	return newWriter(a.path, &a.File)
+	return newWriter(a.job.files(), a.path, &a.File)
 }
 
-// reserveOffsets makes a new topic's partitions begin after the offsets of their archived jobs.
-func (j *Job) reserveOffsets(ctx context.Context, t *Topic) error {
-	d, err := j.describeTopic(ctx, t.Name)
-	if err == nil {
-		err = j.setMirror(ctx, t, true)
+// eachArchived calls visit for the archived jobs of the groups that are restored.
+func (j *Job) eachArchived(t *Topic, visit func(deadletter.Provenance, *proto.Record) error) error {
+	if t.Archived.Run == 0 {
+		return nil
 	}
-	for number, jobs := range t.Archived.Jobs {
-		if err == nil {
-			_, err = within(ctx, j, func(ctx context.Context) (int64, error) {
-				gap := []proto.Batch{proto.AppendEmptyBatch(nil, 0, jobs, -1)}
-				if _, err := j.Client.Admin().MirrorBatches(ctx, t.Name, d.ID, number, gap); err != nil {
-					return 0, err
-				}
-				return j.Client.Admin().DeleteRecords(ctx, t.Name, number, jobs)
-			})
-		}
-	}
-	return cmp.Or(err, j.setMirror(ctx, t, false))
-}
-
-// archivedOffsets returns the sorted original offsets of each partition's archived jobs.
-func (j *Job) archivedOffsets(t *Topic) (map[uint32][]int64, error) {
-	offsets := map[uint32][]int64{}
-	err := readRecords(t.Archived.file(j.Dir, t.ID), &t.Archived.File, func(r *proto.Record) error {
-		job, err := deadletter.ParseProvenance(r.Headers)
-		offsets[job.Partition] = append(offsets[job.Partition], job.Offset)
-		return err
-	})
-	for _, list := range offsets {
-		slices.Sort(list)
-	}
-	return offsets, err
-}
-
-// restoreArchived keeps the jobs' offsets in order, because a requeue uses them to find a key's newer value.
-func (j *Job) restoreArchived(ctx context.Context, t *Topic) error {
-	offsets, err := j.archivedOffsets(t)
-	if err != nil {
-		return err
-	}
-	w := new(jobarchive.Writer)
-	add := func(r *proto.Record) error {
+	return readRecords(j.files(), t.Archived.file(j.Dir, t.ID), &t.Archived.File, func(r *proto.Record) error {
 		job, err := deadletter.ParseProvenance(r.Headers)
 		if err != nil || !slices.ContainsFunc(t.Groups, func(g Group) bool { return g.Name == job.Group }) {
 			return err
 		}
+		return visit(job, r)
+	})
+}
+
+// restoreArchived skips the jobs that an interrupted restore has stored.
+func (j *Job) restoreArchived(ctx context.Context, t *Topic) error {
+	type archiveName struct {
+		group  string
+		number uint32
+	}
+	w, read := new(jobarchive.Writer), map[archiveName]int64{}
+	err := j.eachArchived(t, func(job deadletter.Provenance, r *proto.Record) error {
 		if job.Group != w.Group || job.Partition != w.Number {
 			p, stored, err := j.storedJobs(ctx, t, job.Group, job.Partition)
 			if err = cmp.Or(err, w.Flush(ctx)); err != nil {
@@ -234,15 +208,13 @@ func (j *Job) restoreArchived(ctx context.Context, t *Topic) error {
 			}
 			w = &jobarchive.Writer{Partition: p, Group: job.Group, Stored: *stored}
 		}
-		offset, _ := slices.BinarySearch(offsets[job.Partition], job.Offset)
-		for i, h := range r.Headers {
-			if string(h.Key) == deadletter.HeaderOffset {
-				r.Headers[i].Value = strconv.AppendInt(nil, int64(offset), 10)
-			}
+		name := archiveName{job.Group, job.Partition}
+		if read[name]++; read[name] <= w.Stored.Archived {
+			return nil
 		}
 		return w.Add(ctx, r)
-	}
-	if err := readRecords(t.Archived.file(j.Dir, t.ID), &t.Archived.File, add); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	return w.Flush(ctx)

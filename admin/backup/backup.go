@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -31,6 +30,8 @@ type Job struct {
 
 	// Copied counts the records so far; any goroutine may read it.
 	Copied atomic.Int64
+
+	fileSystem fileSystem // nil means the local one
 
 	gaveUpOn []string // the topics whose leaders the backup no longer waits for
 	skipped  []skippedTopic
@@ -58,28 +59,32 @@ func retryWithin[T any](ctx context.Context, j *Job, step func(context.Context) 
 }
 
 // Backup adds missing records to the directory, up to the current end of each partition. On error, it
-// returns the topics that were completed.
+// returns the topics that were stored. A failed run doesn't change what a complete backup restores, unless it has only
+// skipped some topics.
 func (j *Job) Backup(ctx context.Context) ([]Summary, error) {
 	if slices.Contains(j.Topics, core.TransactionsTopic) {
 		return nil, fmt.Errorf("topic %s is internal and cannot be restored; leave it out of the backup",
 			core.TransactionsTopic)
 	}
-	if err := os.MkdirAll(j.Dir, 0o700); err != nil {
+	if err := j.files().MkdirAll(j.Dir); err != nil {
 		return nil, err
 	}
-	locked, err := lock(j.Dir)
+	locked, err := j.files().Lock(j.Dir)
 	if err != nil {
 		return nil, err
 	}
 	defer locked.Close()
-	m, err := readManifest(j.Dir)
+	m, err := readManifest(j.files(), j.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		m = &Manifest{Format: 1}
+		m = &Manifest{Format: 1, Incomplete: true, files: j.files()}
 		err = m.write(j.Dir)
 	}
 	j.seen, j.deleted = map[string]bool{}, map[pulsemq.TopicID]string{}
 	if err == nil {
 		err = m.moveReplaced(j.Dir)
+	}
+	if err == nil {
+		err = j.checkSeesAll(ctx)
 	}
 	if err == nil {
 		err = j.skipUnavailable(ctx)
@@ -88,6 +93,9 @@ func (j *Job) Backup(ctx context.Context) ([]Summary, error) {
 		return nil, err
 	}
 	s, err := j.readSnapshot(ctx, m)
+	if err == nil { // the caller may have lost a permission meanwhile
+		err = j.checkSeesAll(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -136,11 +144,21 @@ func (j *Job) readSnapshot(ctx context.Context, m *Manifest) (s *snapshot, err e
 	return s, err
 }
 
-func (j *Job) copyTopics(ctx context.Context, m *Manifest, s *snapshot) (done []Summary, _ error) {
-	// A transaction can span topics, so they take effect together unless the cluster has never had one.
-	together := j.mayHaveTransactions(ctx)
+// checkpointRatio is how many bytes a run copies for each byte of the manifests that it writes along the way.
+const checkpointRatio = 8
+
+// copyTopics makes the copies take effect together, because transactions and groups connect topics.
+func (j *Job) copyTopics(ctx context.Context, m *Manifest, s *snapshot) ([]Summary, error) {
 	var copies []*Topic
 	var summaries []Summary
+	saved, unsavedBytes := 0, int64(0) // saved counts the copies that the stored manifest has
+	checkpoint := func() error {
+		unsaved := copies[saved:]
+		if saved, unsavedBytes = len(copies), 0; m.Incomplete { // they can be salvaged
+			return m.commit(j.Dir, s.queues, unsaved...)
+		}
+		return m.write(j.Dir)
+	}
 	for _, d := range s.topics {
 		t, summary, err := j.copyTopic(ctx, m, s, &d)
 		deleted, checkErr := j.isDeleted(ctx, d.Name, d.ID)
@@ -148,29 +166,36 @@ func (j *Job) copyTopics(ctx context.Context, m *Manifest, s *snapshot) (done []
 			continue
 		}
 		if err = cmp.Or(err, checkErr); err != nil {
-			return done, fmt.Errorf("topic %s: %w", d.Name, err)
+			err = fmt.Errorf("topic %s: %w", d.Name, err)
+			if saveErr := checkpoint(); saveErr != nil || !m.Incomplete {
+				return nil, errors.Join(err, saveErr)
+			}
+			return summaries, err
 		}
 		j.seen[d.Name] = true
-		if summaries = append(summaries, summary); together {
-			copies = append(copies, t)
-			err = m.saveProgress(j.Dir, t, summary.Missed)
-		} else if err = m.commit(j.Dir, s.queues, t); err == nil {
-			done = summaries
-		}
-		if err != nil {
-			return done, err
+		unsavedBytes += summary.bytes
+		m.noteProgress(t, summary.Missed)
+		copies, summaries = append(copies, t), append(summaries, summary)
+		if unsavedBytes > checkpointRatio*int64(m.bytes) {
+			if err := checkpoint(); err != nil {
+				return nil, err
+			}
 		}
 	}
-	j.dropDeletedTargets(m, s.queues, copies)
-	if err := m.commit(j.Dir, s.queues, copies...); err != nil {
-		return done, err
+	j.dropMissingTargets(m, s.queues, copies)
+	for i, t := range copies {
+		summaries[i].Warning = t.summary().Warning
 	}
-	j.removeUnused(m)
 	if len(j.Topics) > 0 { // the caller has asked for exactly these
 		for _, name := range j.Deleted() {
 			j.skipped = append(j.skipped, skippedTopic{name, pulsemq.ErrUnknownTopic.Errorf("it was deleted during the backup")})
 		}
 	}
+	m.Incomplete = m.Incomplete && len(j.skipped) > 0
+	if err := m.commit(j.Dir, s.queues, copies...); err != nil {
+		return nil, err
+	}
+	j.removeUnused(m)
 	return summaries, j.skippedError()
 }
 

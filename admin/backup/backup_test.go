@@ -224,7 +224,7 @@ func TestRestoreBringsBackNoDeletedKey(t *testing.T) {
 	must(t, s.SeekGroup(s.ctx, "after", "users", map[uint32]int64{0: 9}, false))
 	s.backUp(dir)
 	d := restored(t, dir)
-	d.wantMessages("users", "a=1 b=1 c=1 d=1 a= b= e=1 a=2 c= f=1")
+	d.wantMessages("users", "d=1 e=1 a=2 f=1")
 	for group, want := range map[string]int64{"before": 8, "after": 9} {
 		if offsets, err := d.GroupOffsets(d.ctx, group); err != nil || offsets[0].Committed != want {
 			t.Errorf("group %s has %+v (%v), want offset %d", group, offsets, err, want)
@@ -271,8 +271,8 @@ func TestRestoreCanRequeueAJobThatWasArchivedBetweenBackups(t *testing.T) {
 	s.archive(5)
 	s.backUp(dir)
 	d := restored(t, dir)
-	d.requeue(3, 3)
-	d.wantMessages("jobs", "deleted=1 deleted= same=1 newer=1 older=2")
+	d.requeue(5, 3)
+	d.wantMessages("jobs", "same=1 newer=1 older=2")
 
 	// A later value is restored as the only waiting job, and a requeue doesn't replace it.
 	s.produce("jobs", "newer=2")
@@ -280,14 +280,14 @@ func TestRestoreCanRequeueAJobThatWasArchivedBetweenBackups(t *testing.T) {
 	d = restored(t, dir)
 	state, err := jobstate.Native(d.Admin, "jobs", 0, processtest.Patience).Export(d.ctx, "workers")
 	if must(t, err); state.Start() != 5 {
-		t.Errorf("got %+v, want the group to start after 3 archived jobs and 2 messages", state)
+		t.Errorf("got %+v, want the group to start at that value", state)
 	}
 	for _, b := range []*broker{s, d} {
 		if n, err := b.RequeueDead(b.ctx, "workers", "jobs", 0, 0, 5); n != 2 || !errors.Is(err, pulsemq.ErrInvalidRequest) {
 			t.Errorf("requeued %d jobs (%v), want 2 and an error for the third", n, err)
 		}
 	}
-	d.wantMessages("jobs", "deleted=1 deleted= newer=2 same=1 older=2")
+	d.wantMessages("jobs", "newer=2 same=1 older=2")
 }
 
 func TestBackupHasAKeyThatIsUpdatedAndCompactedWhileItRuns(t *testing.T) {
@@ -418,7 +418,7 @@ func TestDryRunNamesTheDeadLetterTopicThatARestoreNeeds(t *testing.T) {
 	}
 }
 
-func TestRestoreReportsAGroupThatItMovesForward(t *testing.T) {
+func TestRestoreReportsAGroupWhoseNextMessagesItLacks(t *testing.T) {
 	source, dir := startBroker(t), t.TempDir()
 	source.create("t")
 	trim := func(offset int64) {
@@ -440,9 +440,14 @@ func TestRestoreReportsAGroupThatItMovesForward(t *testing.T) {
 	destination := startBroker(t)
 	done, err := destination.job(dir).Restore(destination.ctx)
 	must(t, err)
-	const want = `group "before" skips 2 offsets in partition 0 that the backup doesn't have; ` +
-		`group "between" skips 1 offset in partition 0 that the backup doesn't have`
+	const want = `group "before" has yet to read 2 offsets in partition 0 that the backup doesn't have; ` +
+		`group "between" has yet to read 1 offset in partition 0 that the backup doesn't have`
 	if done[0].Warning != want {
 		t.Errorf("got the warning %q, want %q", done[0].Warning, want)
+	}
+	for group, want := range map[string]int64{"before": 1, "current": 3, "between": 5} {
+		if offsets, err := destination.GroupOffsets(destination.ctx, group); err != nil || offsets[0].Committed != want {
+			t.Errorf("group %s has %+v (%v), want offset %d", group, offsets, err, want)
+		}
 	}
 }

@@ -30,24 +30,24 @@ func (p *Partition) restoredCodec() proto.Codec {
 	return proto.CodecZstd
 }
 
-// restoredBytesMax returns the size limit that a restore needs for the partition's batches.
-func (p *Partition) restoredBytesMax() int {
-	if p.restoredCodec() == proto.CodecZstd {
-		return p.BatchBytesMax
+// recode returns a batch from a file in another codec. A batch that is not compressed stays as it is, because it has
+// attributes or can't shrink.
+func recode(b proto.Batch, codec proto.Codec) (proto.Batch, error) {
+	if b.Codec() == proto.CodecNone {
+		return b, nil
 	}
-	return max(p.BatchBytesMax, min(p.UncompressedBytesMax, core.BatchBytesMax))
+	return compress(b, codec)
 }
 
-// recode returns a batch from the partition's file in the codec for a restore.
-func (p *Partition) recode(b proto.Batch) (proto.Batch, error) {
-	codec := p.restoredCodec()
-	if b.Codec() == proto.CodecNone || b.Codec() == codec { // a batch with attributes is never compressed
+// compress returns a batch without attributes in a codec, or in zstd if it would otherwise be too large for a broker.
+func compress(b proto.Batch, codec proto.Codec) (proto.Batch, error) {
+	if b.Codec() == codec && len(b) <= core.BatchBytesMax {
 		return b, nil
 	}
 	var builder proto.BatchBuilder
 	var records proto.RecordIterator
 	builder.Reset(codec)
-	for records.Reset(b, core.DecompressedBytesMax); records.Next(); {
+	for records.Reset(b, recordBytesMax); records.Next(); {
 		if err := builder.Append(records.Record()); err != nil {
 			return nil, err
 		}
@@ -55,5 +55,13 @@ func (p *Partition) recode(b proto.Batch) (proto.Batch, error) {
 	if err := records.Err(); err != nil {
 		return nil, err
 	}
-	return builder.Build()
+	built, err := builder.Build()
+	if err != nil {
+		return nil, err
+	}
+	if len(built) > core.BatchBytesMax && codec != proto.CodecZstd {
+		return compress(b, proto.CodecZstd)
+	}
+	built.SetBaseOffset(b.BaseOffset())
+	return built, nil
 }

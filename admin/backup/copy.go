@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -15,7 +14,7 @@ import (
 // copyTopic writes a topic's new messages, and returns its new entry for the manifest.
 func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsemq.TopicDescription) (*Topic, Summary, error) {
 	var earlier Topic
-	t := &Topic{Name: d.Name, ID: d.ID.String(), Time: s.began, Scheduled: s.scheduled[d.ID], Settings: map[string]string{}}
+	t := &Topic{Name: d.Name, ID: d.ID.String(), Time: s.began, Scheduled: s.scheduled[d.ID], Settings: ownSettings(d)}
 	if previous := m.topic(d.Name); previous != nil && previous.ID == t.ID {
 		earlier = *previous
 	} else if previous != nil && !j.ReplaceRecreated {
@@ -23,13 +22,8 @@ func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsem
 	} else if previous != nil {
 		t.warn("it was deleted and created again, so its earlier backup has moved to %s", filepath.Join(j.Dir, replacedDir, previous.ID))
 	}
-	for _, c := range d.Config {
-		if c.Source == pulsemq.ConfigSourceTopic {
-			t.Settings[c.Key] = c.Value
-		}
-	}
 	dir := filepath.Join(j.Dir, t.ID)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := j.files().MkdirAll(dir); err != nil {
 		return nil, Summary{}, err
 	}
 	t.Partitions = earlier.Partitions
@@ -38,7 +32,7 @@ func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsem
 		archive = nil
 	}
 	t.Partitions = slices.Clone(from.Partitions)
-	missed := from.Missed
+	missed, added := from.Missed, int64(0)
 	for i, p := range d.Partitions {
 		if i == len(t.Partitions) {
 			t.Partitions = append(t.Partitions, Partition{Next: p.LogStartOffset})
@@ -50,10 +44,13 @@ func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsem
 		} else if i < len(earlier.Partitions) { // a replayed job may be in a skipped topic
 			file.DeadLetters = earlier.Partitions[i].DeadLetters
 		}
-		resumed := file.Records > 0
+		resumed, size := file.Records > 0, file.Bytes
 		c, err := j.copyPartition(ctx, t, &p, compacts(cleanupSettings(d)), archive)
 		if err == nil && c.lastGap > 0 && mayMissTombstones(d, &earlier, resumed, s.began) {
 			err = j.addMissedTombstones(ctx, t, p.Number, c.lastGap, archive)
+		}
+		if err == nil {
+			err = j.noteAppendTimes(ctx, t, p.Number)
 		}
 		if err != nil {
 			return nil, Summary{}, fmt.Errorf("partition %d: %w", i, err)
@@ -62,6 +59,7 @@ func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsem
 			file.Lost = nil
 		}
 		missed, file.Lost = missed+c.missed, slices.Concat(file.Lost, c.lost)
+		added += file.Bytes - size
 	}
 	if t.Groups = s.groups[d.ID]; s.outdated { // a group's output may be in a skipped topic
 		t.Groups, t.Archived = earlier.Groups, earlier.Archived
@@ -69,8 +67,19 @@ func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsem
 		t.Archived = archive.Archived
 	}
 	summary := t.summary()
-	summary.Copied, summary.Missed = summary.Records-earlier.summary().Records, missed
-	return t, summary, syncDir(dir)
+	summary.Copied, summary.Missed, summary.bytes = summary.Records-earlier.summary().Records, missed, added
+	return t, summary, j.files().SyncDir(dir)
+}
+
+// ownSettings returns the settings that a topic doesn't get from the cluster's defaults.
+func ownSettings(d *pulsemq.TopicDescription) map[string]string {
+	settings := map[string]string{}
+	for _, c := range d.Config {
+		if c.Source == pulsemq.ConfigSourceTopic {
+			settings[c.Key] = c.Value
+		}
+	}
+	return settings
 }
 
 // partitionCopy is one run's copy of the offsets [from, to) of a partition.
@@ -104,7 +113,7 @@ func (c *partitionCopy) skipTo(offset int64) {
 // copyPartition appends a partition's new records to its file. The archive may be nil.
 func (j *Job) copyPartition(ctx context.Context, t *Topic, p *pulsemq.PartitionDescription, compacted bool,
 	archive *archiveCopy) (*partitionCopy, error) {
-	w, err := newWriter(t.file(j.Dir, int(p.Number)), &t.Partitions[p.Number])
+	w, err := newWriter(j.files(), t.file(j.Dir, int(p.Number)), &t.Partitions[p.Number])
 	if err != nil {
 		return nil, err
 	}
@@ -209,7 +218,8 @@ func (j *Job) copyRecords(ctx context.Context, c *partitionCopy, topic string, n
 func (j *Job) consume(ctx context.Context, p partitionName, from int64, skipCorrupt bool,
 	lose func(base, next int64), visit func(*pulsemq.Record) error) error {
 	consumer, err := j.Client.NewConsumer(pulsemq.ConsumerStopAtStableOffset(), pulsemq.ConsumerReuse(),
-		pulsemq.ConsumerSkipCorrupt(skipCorrupt), pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))
+		pulsemq.ConsumerSkipCorrupt(skipCorrupt), pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest),
+		pulsemq.ConsumerRecordBytesMax(recordBytesMax))
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sort"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -34,20 +33,6 @@ type cut struct {
 	// when the watch began.
 	laterFrom map[core.ProducerID]int64
 	leftOut   Ranges
-}
-
-// Range is the offsets [Base, Next).
-type Range struct {
-	Base int64 `json:"base"`
-	Next int64 `json:"next"`
-}
-
-// Ranges are in offset order.
-type Ranges []Range
-
-func (s Ranges) contain(offset int64) bool {
-	i := sort.Search(len(s), func(i int) bool { return s[i].Next > offset })
-	return i < len(s) && s[i].Base <= offset
 }
 
 // cutTopics describes the job's topics. Each partition's HighWatermark is where its copy ends. The second

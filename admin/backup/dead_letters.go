@@ -37,38 +37,22 @@ func (j *Job) readDeadLetters(ctx context.Context, topic string, partition uint3
 	return ranges, err
 }
 
-// restoredStates translates the ranges of a backup to the offsets of the restored partition.
-type restoredStates struct {
-	left   []DeadLetters // the ranges that end after the batches so far
-	ranges []pulsemq.DeadLetterRange
-}
-
-// add translates the ranges within a batch of count records, which moves from one base offset to another.
-func (s *restoredStates) add(from, to, count int64) {
-	for ; len(s.left) > 0 && s.left[0].Base < from+count; s.left = s.left[1:] {
-		d := s.left[0]
-		r := pulsemq.DeadLetterRange{BaseOffset: to + max(d.Base-from, 0), NextOffset: to + min(d.Next-from, count),
+// restoreDeadLetters marks the replayed and discarded messages that are within a restored partition.
+func (j *Job) restoreDeadLetters(ctx context.Context, p *restoredPartition) error {
+	var all []pulsemq.DeadLetterRange
+	for _, d := range p.DeadLetters {
+		r := pulsemq.DeadLetterRange{BaseOffset: max(d.Base, p.logStart()), NextOffset: min(d.Next, p.Next),
 			State: pulsemq.DeadLetterReplayed}
 		if d.Discarded {
 			r.State = pulsemq.DeadLetterDiscarded
 		}
-		switch last := len(s.ranges) - 1; {
-		case r.BaseOffset >= r.NextOffset:
-		case last >= 0 && s.ranges[last].NextOffset == r.BaseOffset && s.ranges[last].State == r.State:
-			s.ranges[last].NextOffset = r.NextOffset
-		default:
-			s.ranges = append(s.ranges, r)
-		}
-		if d.Next > from+count {
-			return
+		if r.BaseOffset < r.NextOffset {
+			all = append(all, r)
 		}
 	}
-}
-
-func (j *Job) restoreDeadLetters(ctx context.Context, topic string, partition uint32, s *restoredStates) error {
-	for ranges := range slices.Chunk(s.ranges, markRangesMax) {
+	for ranges := range slices.Chunk(all, markRangesMax) {
 		if _, err := within(ctx, j, func(ctx context.Context) (int64, error) {
-			return j.Client.Admin().MarkDeadLetters(ctx, topic, partition, ranges...)
+			return j.Client.Admin().MarkDeadLetters(ctx, p.topic.Name, p.number, ranges...)
 		}); err != nil {
 			return err
 		}

@@ -50,17 +50,25 @@ func (j *Job) Deleted() (names []string) {
 	return names
 }
 
-// dropDeletedTargets removes the settings that name a deleted dead-letter topic. The cluster must have
-// changed them before it allowed the deletion.
-func (j *Job) dropDeletedTargets(m *Manifest, queues map[string]map[string]string, copies []*Topic) {
-	deleted := j.Deleted()
-	drop := func(settings map[string]string) {
-		if target := settings[deadLetterKey]; slices.Contains(deleted, target) && m.topic(target) == nil {
-			delete(settings, deadLetterKey)
-		}
+// dropMissingTargets removes the settings that name a dead-letter topic that the run should have copied, but didn't
+// find. That topic was deleted during the run, or created after the run had listed the topics.
+func (j *Job) dropMissingTargets(m *Manifest, queues map[string]map[string]string, copies []*Topic) {
+	topics, exists := slices.Concat(m.Topics, copies), map[string]bool{"": true}
+	for _, t := range topics {
+		exists[t.Name] = true
 	}
-	for _, t := range slices.Concat(m.Topics, copies) {
-		drop(t.Settings)
+	drop := func(settings map[string]string) (dropped bool) {
+		target := settings[deadLetterKey]
+		if exists[target] || j.isSkipped(target) || len(j.Topics) > 0 && !slices.Contains(j.Topics, target) {
+			return false
+		}
+		delete(settings, deadLetterKey)
+		return true
+	}
+	for _, t := range topics {
+		if target := t.Settings[deadLetterKey]; drop(t.Settings) {
+			t.warn("%s=%s is not backed up, because that topic was created or deleted during the backup", deadLetterKey, target)
+		}
 	}
 	for _, settings := range queues {
 		drop(settings)
@@ -69,26 +77,26 @@ func (j *Job) dropDeletedTargets(m *Manifest, queues map[string]map[string]strin
 
 // setAside writes the manifest for the copy of a topic that is about to be replaced.
 func (m *Manifest) setAside(dir string, t *Topic) error {
-	own := Manifest{Format: 1, Topics: []*Topic{t}, Queues: map[string]map[string]string{}}
+	own := Manifest{Format: 1, Topics: []*Topic{t}, Queues: map[string]map[string]string{}, files: m.files}
 	for _, g := range t.Groups {
 		if settings := m.Queues[g.Name]; settings != nil {
 			own.Queues[g.Name] = settings
 		}
 	}
 	to := filepath.Join(dir, replacedDir, t.ID)
-	if err := os.MkdirAll(to, 0o700); err != nil {
+	if err := m.files.MkdirAll(to); err != nil {
 		return err
 	}
-	return errors.Join(own.write(to), syncDir(filepath.Dir(to)), syncDir(dir))
+	return errors.Join(own.write(to), m.files.SyncDir(filepath.Dir(to)), m.files.SyncDir(dir))
 }
 
 // moveReplaced moves the files of replaced topics to their own manifests, including those that an
 // interrupted run has left.
 func (m *Manifest) moveReplaced(dir string) error {
-	entries, err := os.ReadDir(filepath.Join(dir, replacedDir))
+	entries, err := m.files.ReadDir(filepath.Join(dir, replacedDir))
 	for _, e := range entries {
 		if id := e.Name(); topicID.MatchString(id) && !m.hasID(id) {
-			err := os.Rename(filepath.Join(dir, id), filepath.Join(dir, replacedDir, id, id))
+			err := m.files.Rename(filepath.Join(dir, id), filepath.Join(dir, replacedDir, id, id))
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
 			}
@@ -108,7 +116,7 @@ func (m *Manifest) hasID(id string) bool {
 func (j *Job) removeUnused(m *Manifest) {
 	for id := range j.deleted {
 		if _, unfinished := m.Unfinished[id.String()]; !unfinished && !m.hasID(id.String()) {
-			_ = os.RemoveAll(filepath.Join(j.Dir, id.String())) // a leftover only takes space
+			_ = m.files.RemoveAll(filepath.Join(j.Dir, id.String())) // a leftover only takes space
 		}
 	}
 }

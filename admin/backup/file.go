@@ -22,10 +22,14 @@ const (
 	batchRecords = 1000
 )
 
+// recordBytesMax limits a batch after decompression, both when a backup reads it from the broker and when a restore
+// reads it from a file. It exceeds the broker's limit, which applies only to the batches that the broker validates.
+const recordBytesMax = 2 * core.DecompressedBytesMax
+
 // writer appends records to a partition's file.
 type writer struct {
 	*Partition
-	file    *os.File
+	file    file
 	builder proto.BatchBuilder
 	base    int64         // base offset of the current batch
 	kind    attributeKind // kind of the current batch
@@ -56,8 +60,8 @@ func kindOf(headers []proto.Header) attributeKind {
 }
 
 // newWriter opens a partition's file and truncates any data left by an unfinished backup.
-func newWriter(name string, p *Partition) (*writer, error) {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o600)
+func newWriter(files fileSystem, name string, p *Partition) (*writer, error) {
+	f, err := files.OpenFile(name, os.O_WRONLY|os.O_CREATE)
 	if err != nil {
 		return nil, err
 	}
@@ -113,6 +117,9 @@ func (w *writer) flush() error {
 		return err
 	}
 	batch.SetBaseOffset(w.base)
+	if err := checkSize(batch); err != nil {
+		return fmt.Errorf("the message at offset %d could not be restored: %w", w.base, err)
+	}
 	_, err = w.file.WriteAt(batch, w.Bytes)
 	w.Bytes += int64(len(batch))
 	if w.Records += int64(batch.Count()); w.LeftOut.contain(w.base) {
@@ -130,21 +137,25 @@ func (w *writer) close() error { return errors.Join(w.flush(), w.file.Sync(), w.
 
 // readBatches calls each for every batch in a partition's file. It fails if the file is incomplete
 // or corrupt.
-func readBatches(name string, p *Partition, each func(proto.Batch) error) error {
-	f, err := os.Open(name)
+func readBatches(files fileSystem, name string, p *Partition, each func(proto.Batch) error) error {
+	f, err := files.OpenFile(name, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	in, sum := bufio.NewReader(f), uint32(0)
 	for at := int64(0); at < p.Bytes; {
-		head, _ := in.Peek(proto.BatchHeaderBytes) // a short read fails validation below
-		size, _ := proto.BatchBytes(head)
-		data, err := io.ReadAll(io.LimitReader(in, min(size, int64(p.BatchBytesMax))))
-		if err != nil {
+		head, err := in.Peek(proto.BatchHeaderBytes)
+		if err != nil && err != io.EOF { // a truncated file fails validation below
 			return err
 		}
-		batch, err := proto.Batch(data), proto.ValidateHeader(data, len(data)) // as it is sent
+		size, _ := proto.BatchBytes(head)
+		data := make([]byte, max(0, min(size, int64(p.BatchBytesMax), recordBytesMax)))
+		n, err := io.ReadFull(in, data)
+		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
+			return err
+		}
+		batch, err := proto.Batch(data[:n]), proto.ValidateHeader(data[:n], n) // as it is sent
 		if err == nil {
 			err = batch.ValidateCRC()
 		}
@@ -163,10 +174,10 @@ func readBatches(name string, p *Partition, each func(proto.Batch) error) error 
 }
 
 // readRecords is like readBatches, for each record.
-func readRecords(name string, p *Partition, each func(*proto.Record) error) error {
+func readRecords(files fileSystem, name string, p *Partition, each func(*proto.Record) error) error {
 	var records proto.RecordIterator
-	return readBatches(name, p, func(b proto.Batch) (err error) {
-		for err = records.Reset(b, core.DecompressedBytesMax); err == nil && records.Next(); {
+	return readBatches(files, name, p, func(b proto.Batch) (err error) {
+		for err = records.Reset(b, recordBytesMax); err == nil && records.Next(); {
 			err = each(records.Record())
 		}
 		return cmp.Or(err, records.Err())

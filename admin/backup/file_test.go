@@ -15,7 +15,7 @@ func TestOnlyReplayedJobsAreRestrictedToTheirGroup(t *testing.T) {
 	reason := pulsemq.Header{Key: "mq-reason", Value: []byte("rejected")}
 	id := pulsemq.Header{Key: proto.HeaderID, Value: []byte("invoice-17")}
 	name, p := filepath.Join(t.TempDir(), "0"), &Partition{}
-	w, err := newWriter(name, p)
+	w, err := newWriter(localFiles{}, name, p)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func TestOnlyReplayedJobsAreRestrictedToTheirGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	var active []bool
-	err = readBatches(name, p, func(b proto.Batch) error {
+	err = readBatches(localFiles{}, name, p, func(b proto.Batch) error {
 		for range b.Count() {
 			active = append(active, b.HasAttributes())
 		}
@@ -58,7 +58,7 @@ func TestARestoreUsesTheCodecOfTheSource(t *testing.T) {
 	} {
 		var p Partition
 		p.noteCodec(sample)
-		if got, err := p.recode(batchIn(proto.CodecZstd)); err != nil || !slices.Equal(got, batchIn(want)) {
+		if got, err := recode(batchIn(proto.CodecZstd), p.restoredCodec()); err != nil || !slices.Equal(got, batchIn(want)) {
 			t.Errorf("got %x and %v, want the batch in codec %v", got, err, want)
 		}
 	}

@@ -38,13 +38,18 @@ const manifestName = "backup.json"
 
 // Manifest describes the contents of a backup directory.
 type Manifest struct {
-	Format int      `json:"format"`
-	Topics []*Topic `json:"topics"`
+	Format int `json:"format"`
+	// Incomplete is set until a run has copied all of its topics.
+	Incomplete bool     `json:"incomplete,omitempty"`
+	Topics     []*Topic `json:"topics"`
 	// Queues holds the explicitly configured settings of each queue group.
 	Queues map[string]map[string]string `json:"queues,omitempty"`
 	// Unfinished has the topics that a failed run has copied, by ID. The next run continues from there,
 	// and a restore ignores them.
 	Unfinished map[string]Progress `json:"unfinished,omitempty"`
+
+	files fileSystem
+	bytes int // of the file
 }
 
 // Progress is how far a topic's files have been written.
@@ -65,6 +70,8 @@ type Topic struct {
 	Archived   Archived          `json:"archived,omitzero"`
 
 	warnings []string // for the Summary
+	stage    stage    // during a restore
+	restored int64    // counts the records that this restore has stored
 }
 
 func (t *Topic) warn(format string, args ...any) {
@@ -87,6 +94,9 @@ type Partition struct {
 	UncompressedBytesMax int    `json:"uncompressed_bytes_max,omitempty"` // of a batch
 
 	DeadLetters []DeadLetters `json:"dead_letters,omitempty"` // in offset order
+
+	// AppendTimes is in offset order. It is kept only where a TTL or deduplication needs it.
+	AppendTimes []AppendTime `json:"append_times,omitempty"`
 
 	// Lost has the offsets that were deleted or corrupt before a run could copy them, in offset order.
 	Lost Ranges `json:"lost,omitempty"`
@@ -134,6 +144,8 @@ type Summary struct {
 	Archived  int64 `json:"archived_jobs,omitempty"` // dead jobs that are no longer in the log
 
 	Warning string `json:"warning,omitempty"` // what was left out or changed
+
+	bytes int64 // that a backup has added to the partitions' files
 }
 
 func (t *Topic) summary() Summary {
@@ -162,13 +174,13 @@ func (m *Manifest) topic(name string) *Topic {
 
 var topicID = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
-func readManifest(dir string) (*Manifest, error) {
+func readManifest(files fileSystem, dir string) (*Manifest, error) {
 	name := filepath.Join(dir, manifestName)
-	text, err := os.ReadFile(name)
+	text, err := readFile(files, name)
 	if err != nil {
 		return nil, err
 	}
-	var m Manifest
+	m := Manifest{files: files, bytes: len(text)}
 	switch err := json.Unmarshal(text, &m); {
 	case m.Format > Format:
 		return nil, fmt.Errorf("%s uses backup format %d, but this release supports up to %d; use a newer pulsectl",
@@ -191,13 +203,12 @@ func (m *Manifest) progress(t *Topic) Progress {
 	return Progress{Partitions: t.Partitions}
 }
 
-// saveProgress stores how far a topic has been copied, without changing what a restore gets.
-func (m *Manifest) saveProgress(dir string, t *Topic, missed int64) error {
+// noteProgress records how far a topic has been copied, without changing what a restore gets.
+func (m *Manifest) noteProgress(t *Topic, missed int64) {
 	if m.Unfinished == nil {
 		m.Unfinished = map[string]Progress{}
 	}
 	m.Unfinished[t.ID] = Progress{t.Partitions, missed}
-	return m.write(dir)
 }
 
 // commit makes the queue settings and new copies of topics take effect together.
@@ -213,7 +224,9 @@ func (m *Manifest) commit(dir string, queues map[string]map[string]string, copie
 			delete(m.Unfinished, previous.ID)
 			*previous, setAside = *t, true
 		} else if previous != nil {
-			replaced = append(replaced, previous.Scheduled.file(dir, t.ID))
+			if previous.Scheduled.Run != t.Scheduled.Run {
+				replaced = append(replaced, previous.Scheduled.file(dir, t.ID))
+			}
 			if previous.Archived.Run != t.Archived.Run {
 				replaced = append(replaced, previous.Archived.file(dir, t.ID))
 			}
@@ -227,7 +240,7 @@ func (m *Manifest) commit(dir string, queues map[string]map[string]string, copie
 		return err
 	}
 	for _, name := range replaced {
-		_ = os.Remove(name) // the file may not exist
+		_ = m.files.RemoveAll(name) // a leftover only takes space
 	}
 	if setAside {
 		return m.moveReplaced(dir)
@@ -235,27 +248,31 @@ func (m *Manifest) commit(dir string, queues map[string]map[string]string, copie
 	return nil
 }
 
-func (m *Manifest) write(dir string) error {
+func (m *Manifest) write(dir string) (err error) {
 	if len(m.Queues) > 0 || slices.ContainsFunc(m.Topics, func(t *Topic) bool {
 		return t.hasAttributes() || t.Scheduled.Run > 0
 	}) {
 		m.Format = Format
 	}
-	return replaceJSON(dir, manifestName, m)
+	m.bytes, err = replaceJSON(m.files, dir, manifestName, m)
+	return err
 }
 
-// replaceJSON atomically replaces a file, which only its owner can read.
-func replaceJSON(dir, name string, value any) error {
-	name = filepath.Join(dir, name)
-	_ = os.Remove(name + ".new") // a leftover would keep its own mode
-	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+// replaceJSON atomically replaces a file, and returns its size.
+func replaceJSON(files fileSystem, dir, name string, value any) (int, error) {
+	text, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
-		return err
+		return 0, err
 	}
-	encoder := json.NewEncoder(f)
-	encoder.SetIndent("", "  ")
-	if err := errors.Join(encoder.Encode(value), f.Sync(), f.Close()); err != nil {
-		return err
+	name = filepath.Join(dir, name)
+	_ = files.RemoveAll(name + ".new") // a leftover would keep its own mode
+	f, err := files.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_EXCL)
+	if err != nil {
+		return 0, err
 	}
-	return errors.Join(os.Rename(f.Name(), name), syncDir(dir))
+	_, err = f.WriteAt(append(text, '\n'), 0)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return 0, err
+	}
+	return len(text), errors.Join(files.Rename(name+".new", name), files.SyncDir(dir))
 }

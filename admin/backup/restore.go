@@ -1,12 +1,9 @@
 package backup
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -17,80 +14,29 @@ import (
 )
 
 const (
-	deadLetterKey = "dead.letter.topic"
-	tieredKey     = "remote.storage.enable"
-	sizeKey       = "max.message.bytes"
+	deadLetterKey = proto.TopicConfigDeadLetterTopic
+	dedupKey      = proto.TopicConfigDedupWindowMs
 	pollTime      = 20 * time.Millisecond
 
 	// scheduledHeadersBytes is room for the headers that a producer adds to a scheduled message.
 	scheduledHeadersBytes = 1024
 )
 
-// lateKeys are the settings that take effect after the scheduled messages are restored. The retention limits must
-// change together with the cleanup policy, or retention would delete a compacted topic's keys in between.
-var lateKeys = []string{sizeKey, cleanupKey, tieredKey, "retention.ms", "retention.bytes"}
-
-// Verify checks all backup files of the job's topics. It needs no client.
-func (j *Job) Verify(ctx context.Context) (done []Summary, err error) {
-	m, err := j.verified(ctx)
+// Restore recreates the topics with their records, offsets and groups, or resumes an interrupted restore of the same
+// backup. Before changing anything, it verifies the checksums and checks for conflicts. On error, it returns the
+// topics that were completed.
+func (j *Job) Restore(ctx context.Context) (done []Summary, err error) {
+	m, err := j.selected()
 	if err != nil {
 		return nil, err
 	}
-	topics := slices.Clone(m.Topics)
-	m.plan()
-	for _, t := range topics {
-		m.warnOfMissingTargets(t)
-		done = append(done, t.summary())
-	}
-	return done, nil
-}
-
-// verified verifies the backup and returns its manifest, reduced to the job's topics.
-func (j *Job) verified(ctx context.Context) (*Manifest, error) {
-	m, err := readManifest(j.Dir)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range j.Topics {
-		if m.topic(name) == nil {
-			return nil, fmt.Errorf("the backup in %s does not contain topic %q", j.Dir, name)
-		}
-	}
-	m.Topics = slices.DeleteFunc(m.Topics, func(t *Topic) bool {
-		return len(j.Topics) > 0 && !slices.Contains(j.Topics, t.Name)
-	})
-	pass := func(proto.Batch) error { return ctx.Err() }
 	for _, t := range m.Topics {
-		if err = t.decodeJobs(); err == nil && t.Scheduled.Run > 0 {
-			err = readBatches(t.Scheduled.file(j.Dir, t.ID), &t.Scheduled.File, pass)
-		}
-		if err == nil && t.Archived.Run > 0 {
-			err = readBatches(t.Archived.file(j.Dir, t.ID), &t.Archived.File, pass)
-		}
-		for i := 0; i < len(t.Partitions) && err == nil; i++ {
-			err = readBatches(t.file(j.Dir, i), &t.Partitions[i], pass)
-			if file := t.Partitions[i].Tombstones; err == nil && file != nil {
-				err = readBatches(t.tombstoneFile(j.Dir, uint32(i)), file, pass)
-			}
-		}
-		if err != nil {
+		if err := j.checkFiles(ctx, t); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", t.Name, err)
 		}
 	}
-	return m, nil
-}
-
-// Restore recreates the topics with their records and committed offsets. Before changing anything,
-// it verifies the files and checks for conflicts. On error, it returns the topics that were
-// completed.
-func (j *Job) Restore(ctx context.Context) (done []Summary, err error) {
-	m, err := j.verified(ctx)
-	if err != nil {
-		return nil, err
-	}
 	m.plan()
-	topics := m.Topics
-	exists, err := j.checkRoom(ctx, topics)
+	exists, err := j.checkRoom(ctx, m.Topics)
 	var queues map[string]map[string]string
 	if err == nil {
 		queues, err = j.plannedQueueSettings(ctx, m, exists)
@@ -98,69 +44,164 @@ func (j *Job) Restore(ctx context.Context) (done []Summary, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("nothing was restored: %w", err)
 	}
-	for i, t := range topics {
-		if err := j.restoreQueueSettings(ctx, queues, topics[i:]); err != nil {
+	for i, t := range m.Topics {
+		if err := j.restoreQueueSettings(ctx, queues, m.Topics[i:]); err != nil {
 			return done, err
 		}
 		if err := j.restoreTopic(ctx, t); err != nil {
-			return done, fmt.Errorf("topic %s was only partly restored (delete it before you retry): %w",
-				t.Name, err)
+			return done, fmt.Errorf("topic %s was only partly restored (run the restore again to continue): %w", t.Name, err)
 		}
 		s := t.summary()
-		s.Copied = s.Records
+		s.Copied = t.restored
 		done = append(done, s)
 	}
-	return done, j.restoreQueueSettings(ctx, queues, nil)
+	if err := j.restoreQueueSettings(ctx, queues, nil); err != nil {
+		return done, err
+	}
+	for _, t := range m.Topics {
+		if err := j.enterStage(ctx, t, stageUnrelated); err != nil {
+			return done, fmt.Errorf("all topics were restored, but topic %s and those after it still have a setting from the restore, which has no effect: %w",
+				t.Name, err)
+		}
+	}
+	return done, nil
 }
 
-// checkRoom looks for conflicts, and returns the names of the topics that will exist after the restore.
-func (j *Job) checkRoom(ctx context.Context, topics []*Topic) (map[string]bool, error) {
-	existing, topicsErr := within(ctx, j, j.Client.Admin().ListTopics)
-	groups, groupsErr := within(ctx, j, j.listGroups)
-	if err := cmp.Or(topicsErr, groupsErr); err != nil {
-		return nil, err
+func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
+	if t.stage == stageRestored {
+		t.warn("an interrupted restore had already completed it")
+		return nil
 	}
-	there := map[string]bool{}
-	for _, t := range existing {
-		there[t.Name] = true
+	if t.stage == stageAbsent {
+		if err := j.createTopic(ctx, t, pulsemq.TopicSpec{Config: t.settingsAt(stageLoading)}); err != nil {
+			return err
+		}
+		t.stage = stageLoading
 	}
-	before := slices.Collect(maps.Keys(there))
-	for _, t := range topics {
-		if there[t.Name] {
-			return nil, fmt.Errorf("topic %s already exists; delete it, or restore only the other topics", t.Name)
-		}
-		there[t.Name] = true
-		if dead := t.Settings[deadLetterKey]; dead != "" && !there[dead] {
-			return nil, fmt.Errorf("topic %s needs its dead-letter topic %s; restore or create that topic too",
-				t.Name, dead)
-		}
-		if err := j.checkSettings(ctx, t, before); err != nil {
-			return nil, err
-		}
-		for _, g := range t.Groups {
-			if slices.ContainsFunc(groups, func(l pulsemq.GroupListing) bool {
-				return l.Group == g.Name && l.Members > 0
-			}) {
-				return nil, fmt.Errorf("group %q has active consumers; stop them first", g.Name)
-			}
-			if g.Queue && slices.ContainsFunc(groups, func(l pulsemq.GroupListing) bool {
-				return l.Group == g.Name && l.Kind != pulsemq.GroupQueue
-			}) {
-				return nil, fmt.Errorf("group %q is a queue group in the backup, but a consumer group in the cluster; delete it first", g.Name)
-			}
+	if err := j.restorePartitions(ctx, t); err != nil {
+		return err
+	}
+	for _, g := range t.Groups {
+		if err := j.restoreGroup(ctx, t, g); err != nil {
+			return fmt.Errorf("group %q: %w", g.Name, err)
 		}
 	}
-	return there, nil
+	if err := j.restoreArchived(ctx, t); err != nil {
+		return err
+	}
+	if t.Scheduled.Run > 0 {
+		if err := j.enterStage(ctx, t, stageScheduling); err != nil {
+			return err
+		}
+		if err := j.restoreScheduled(ctx, t); err != nil {
+			return err
+		}
+	}
+	return j.enterStage(ctx, t, stageRestored)
 }
 
-// checkSettings returns an error if the cluster would reject a topic, for example because it has no bucket
-// or is at too low a feature level.
-func (j *Job) checkSettings(ctx context.Context, t *Topic, existing []string) error {
-	settings := t.restoredSettings()
-	if !slices.Contains(existing, settings[deadLetterKey]) {
-		delete(settings, deadLetterKey)
+// restorePartitions stores a topic's messages. The broker remembers the ID of each message that it gets while
+// deduplication is on, so that is turned on only after the messages whose IDs the source has forgotten.
+func (j *Job) restorePartitions(ctx context.Context, t *Topic) error {
+	d, err := within(ctx, j, func(ctx context.Context) (pulsemq.TopicDescription, error) {
+		return j.Client.Admin().AwaitLeaders(ctx, t.Name)
+	})
+	if err != nil {
+		return err
 	}
-	return j.createTopic(ctx, t, pulsemq.TopicSpec{Config: settings, ValidateOnly: true})
+	store := func(p *restoredPartition, from, to int64) error {
+		from = max(from, d.Partitions[p.number].HighWatermark)
+		before := j.Copied.Load()
+		err := p.copyRange(ctx, from, to, func(batches []proto.Batch) error { return j.mirrorBatches(ctx, &d, p.number, batches) })
+		t.restored += j.Copied.Load() - before
+		if err == nil && to == p.Next {
+			err = j.finishPartition(ctx, p)
+		}
+		if err != nil {
+			return fmt.Errorf("partition %d: %w", p.number, err)
+		}
+		return nil
+	}
+	var recent []*restoredPartition
+	for number := range uint32(len(t.Partitions)) {
+		p, err := j.restoredPartition(t, number)
+		if err == nil {
+			err = store(p, 0, t.rememberedFrom(number, p.now))
+		}
+		if err != nil {
+			return err
+		}
+		if p.read < p.Next {
+			recent = append(recent, p)
+		}
+	}
+	if len(recent) > 0 {
+		window := strconv.FormatInt(t.messageConfig().DedupWindow.Milliseconds(), 10)
+		err = j.alterTopic(ctx, t, pulsemq.TopicChange{Set: map[string]string{dedupKey: window}})
+	}
+	for i := 0; i < len(recent) && err == nil; i++ {
+		err = store(recent[i], recent[i].read, recent[i].Next)
+	}
+	return err
+}
+
+// finishPartition sets the log start and the states of dead letters, once all messages are stored.
+func (j *Job) finishPartition(ctx context.Context, p *restoredPartition) error {
+	if start := p.logStart(); start > 0 {
+		if _, err := within(ctx, j, func(ctx context.Context) (int64, error) {
+			return j.Client.Admin().DeleteRecords(ctx, p.topic.Name, p.number, start)
+		}); err != nil {
+			return err
+		}
+	}
+	p.fitGroups()
+	return j.restoreDeadLetters(ctx, p)
+}
+
+// settingsAt returns a topic's settings during a stage. Until it is complete, they keep the broker from rejecting
+// or deleting any message, because messages can be older than the settings.
+func (t *Topic) settingsAt(s stage) map[string]string {
+	settings := withoutMirrorState(t.Settings)
+	maps.Copy(settings, t.stageSettings(s))
+	if s >= stageRestored {
+		return settings
+	}
+	// The retention limits change together with the cleanup policy, or they would delete a compacted topic's keys.
+	settings[cleanupKey] = "delete"
+	settings[proto.TopicConfigRetentionMs] = "unlimited"
+	settings[proto.TopicConfigRetentionBytes] = "unlimited"
+	if compacts(t.Settings) { // a tiered topic can't change its cleanup policy, and tiering may be the default
+		settings[proto.TopicConfigRemoteStorageEnable] = "false"
+	}
+	if s == stageScheduling {
+		largest := min(t.Scheduled.File.UncompressedBytesMax+scheduledHeadersBytes, core.BatchBytesMax)
+		settings[proto.TopicConfigMaxMessageBytes] = strconv.Itoa(max(batchBytes, largest))
+		return settings
+	}
+	settings[proto.TopicConfigDurability] = "sync"
+	settings[proto.TopicConfigMessageTtlMs] = "unlimited"
+	settings[proto.TopicConfigCompressionValidate] = "false"
+	settings[dedupKey] = "0"
+	return settings
+}
+
+// enterStage changes a topic's settings to those of a later stage, in one step.
+func (j *Job) enterStage(ctx context.Context, t *Topic, s stage) error {
+	before, after := t.settingsAt(t.stage), t.settingsAt(s)
+	change := pulsemq.TopicChange{Set: map[string]string{}}
+	for _, key := range slices.Sorted(maps.Keys(before)) {
+		if _, kept := after[key]; !kept {
+			change.Unset = append(change.Unset, key)
+		}
+	}
+	for key, value := range after {
+		// restorePartitions may have changed the deduplication window.
+		if old, had := before[key]; !had || old != value || key == dedupKey && t.stage == stageLoading {
+			change.Set[key] = value
+		}
+	}
+	t.stage = s
+	return j.alterTopic(ctx, t, change)
 }
 
 // createTopic sends a spec with the topic's name and partition count.
@@ -178,214 +219,4 @@ func (j *Job) alterTopic(ctx context.Context, t *Topic, change pulsemq.TopicChan
 		return j.Client.Admin().AlterTopic(ctx, t.Name, change)
 	})
 	return err
-}
-
-// restoredSettings returns a copy of the topic's settings. A restore assigns new offsets, so the topic is no
-// longer a mirror of its source.
-func (t *Topic) restoredSettings() map[string]string {
-	settings := map[string]string{}
-	maps.Copy(settings, t.Settings)
-	maps.DeleteFunc(settings, func(key, _ string) bool { return core.IsMirrorSetting(key) })
-	return settings
-}
-
-// loadingSettings returns the topic settings to use during a restore, so that records keep their
-// timestamps and none is rejected or dropped.
-func (t *Topic) loadingSettings() map[string]string {
-	largest := max(batchBytes, min(t.Scheduled.File.UncompressedBytesMax+scheduledHeadersBytes, core.BatchBytesMax))
-	for _, p := range t.Partitions {
-		largest = max(largest, p.restoredBytesMax())
-		if p.Tombstones != nil {
-			largest = max(largest, p.Tombstones.UncompressedBytesMax)
-		}
-	}
-	settings := map[string]string{"durability": "sync", "message.timestamp.type": "create",
-		"retention.ms": "unlimited", "retention.bytes": "unlimited",
-		cleanupKey: "delete", "message.timestamp.ahead.max.ms": "unlimited", sizeKey: strconv.Itoa(largest)}
-	if t.hasAttributes() {
-		settings["dedup.window.ms"] = "0"
-	}
-	if t.Settings["message.ttl.ms"] != "" {
-		settings["message.ttl.ms"] = "unlimited"
-	}
-	if compacts(t.Settings) { // a tiered topic can't change its cleanup policy, and tiering may be the default
-		settings[tieredKey] = "false"
-	}
-	if t.Settings["queue.groups"] != "" { // a group may be older than the list
-		settings["queue.groups"] = ""
-	}
-	return settings
-}
-
-func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
-	settings := t.restoredSettings()
-	// Scheduled messages may also be older than the limits, so those take effect last.
-	final, limits := pulsemq.TopicChange{Set: map[string]string{}}, pulsemq.TopicChange{Set: map[string]string{}}
-	loading := t.loadingSettings()
-	for key, value := range loading {
-		change := &final
-		if t.Scheduled.Run > 0 && slices.Contains(lateKeys, key) {
-			change = &limits
-		}
-		if own, has := t.Settings[key]; has {
-			change.Set[key] = own
-		} else {
-			change.Unset = append(change.Unset, key)
-		}
-		settings[key] = value
-	}
-	err := j.createTopic(ctx, t, pulsemq.TopicSpec{Config: settings})
-	if err == nil && t.Archived.Run > 0 {
-		err = j.reserveOffsets(ctx, t)
-	}
-	for i := 0; i < len(t.Partitions) && err == nil; i++ {
-		err = j.restorePartition(ctx, t, uint32(i))
-	}
-	if err == nil && hasStates(t.Groups) {
-		// On a mirror, the broker doesn't filter or expire jobs while their states are incomplete.
-		final.Unset = append(final.Unset, proto.TopicConfigMirror)
-		err = j.setMirror(ctx, t, true)
-	}
-	for i := 0; i < len(t.Groups) && err == nil; i++ {
-		if err = j.restoreGroup(ctx, t.Name, t.Groups[i]); err == nil {
-			err = j.restoreJobs(ctx, t, t.Groups[i])
-		}
-		if err == nil {
-			err = j.restoreNegativeCommits(ctx, t, t.Groups[i])
-		}
-	}
-	if err == nil && t.Archived.Run > 0 {
-		err = j.restoreArchived(ctx, t)
-	}
-	if err == nil {
-		err = j.alterTopic(ctx, t, final)
-	}
-	if err != nil || t.Scheduled.Run == 0 {
-		return err
-	}
-	if err := j.restoreScheduled(ctx, t); err != nil { // late, because due messages are appended immediately
-		return err
-	}
-	return j.alterTopic(ctx, t, limits)
-}
-
-// restorePartition restores a partition and translates committed offsets. Restored offsets have no gaps.
-func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) error {
-	next := t.Archived.Jobs[number]
-	moved := renumbering{{to: next}}
-	states := restoredStates{left: t.Partitions[number].DeadLetters}
-	omitted, err := j.omittedKeys(t, number)
-	if err != nil {
-		return err
-	}
-	tombstones, err := j.missedTombstones(t, number, omitted)
-	if err != nil {
-		return err
-	}
-	insertTombstones := func(before int64) (err error) {
-		for ; err == nil && len(tombstones) > 0 && tombstones[0].BaseOffset() < before; tombstones = tombstones[1:] {
-			gap := tombstones[0].BaseOffset()
-			next, err = j.restoreBatch(ctx, t, number, tombstones[0], next)
-			moved = append(moved, movedRange{Range{gap, gap}, next})
-		}
-		return err
-	}
-	err = readBatches(t.file(j.Dir, int(number)), &t.Partitions[number], func(b proto.Batch) error {
-		err := insertTombstones(b.BaseOffset())
-		if err != nil || t.Partitions[number].LeftOut.contain(b.BaseOffset()) {
-			return err
-		}
-		to := next
-		b, err = omitted.filter(b, func(from, count int64) {
-			moved.add(from, to, count)
-			states.add(from, to, count)
-			to += count
-		})
-		if err != nil || b == nil {
-			return err
-		}
-		next, err = j.restoreBatch(ctx, t, number, b, next)
-		return err
-	})
-	if err == nil {
-		err = insertTombstones(math.MaxInt64)
-	}
-	for _, g := range t.Groups {
-		if offset, has := g.Committed[number]; has {
-			t.warnOfSkipped(g.Name, number, offset)
-			g.Committed[number] = moved.translate(offset)
-		}
-		if s := g.states[number]; s != nil {
-			renumberJobs(s, moved.translate)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	return j.restoreDeadLetters(ctx, t.Name, number, &states)
-}
-
-// restoreBatch stores a batch at an offset, and returns the offset after it.
-func (j *Job) restoreBatch(ctx context.Context, t *Topic, number uint32, b proto.Batch, offset int64) (int64, error) {
-	b.SetBaseOffset(0)
-	recoded, err := t.Partitions[number].recode(b)
-	if err != nil {
-		return 0, err
-	}
-	if len(recoded) > core.BatchBytesMax {
-		recoded = b
-	}
-	base, err := j.appendBatch(ctx, t.Name, number, recoded)
-	if errors.Is(err, pulsemq.ErrBatchTooLarge) && len(b) < len(recoded) { // for this broker's memory
-		base, err = j.appendBatch(ctx, t.Name, number, b)
-	}
-	if err == nil && base != offset {
-		err = fmt.Errorf("partition %d received other messages during the restore; stop its producers", number)
-	}
-	j.Copied.Add(int64(b.Count()))
-	return offset + int64(b.Count()), err
-}
-
-// appendBatch retries until a batch is stored. If that stores it twice, the returned offset reveals it.
-func (j *Job) appendBatch(ctx context.Context, topic string, number uint32, b proto.Batch) (int64, error) {
-	return retryWithin(ctx, j, func(ctx context.Context) (int64, error) {
-		return j.Client.Admin().AppendBatch(ctx, topic, number, b)
-	})
-}
-
-// anyOwner lets a restore replace an offset, whoever has owned its partition.
-const anyOwner = math.MaxInt64 - 1
-
-func (j *Job) restoreGroup(ctx context.Context, topic string, g Group) error {
-	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
-	defer cancel()
-	if g.Queue {
-		// The topic exists, so this only adds the group. It waits until every partition knows the
-		// queue group: an offset alone would not make retention wait for the group's jobs.
-		_, err := j.Client.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: g.Name, KeepTopic: true})
-		if err != nil {
-			return err
-		}
-	}
-	for number, s := range g.states {
-		g.Committed[number] = s.Start()
-	}
-	var offsets []pulsemq.GroupOffset
-	for number, offset := range g.Committed {
-		offsets = append(offsets, pulsemq.GroupOffset{Topic: topic, Partition: number, Committed: offset, OwnerEpoch: anyOwner})
-	}
-	return j.Client.Admin().ReplaceGroupOffsets(ctx, g.Name, offsets)
-}
-
-func (j *Job) restoreNegativeCommits(ctx context.Context, t *Topic, g Group) error {
-	if len(g.Negative) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
-	defer cancel()
-	var offsets []pulsemq.GroupOffset
-	for number, offset := range g.Negative {
-		offsets = append(offsets, pulsemq.GroupOffset{Topic: t.Name, Partition: number, Committed: -1, NegativeCommit: offset, OwnerEpoch: anyOwner})
-	}
-	return j.Client.Admin().ReplaceGroupOffsets(ctx, g.Name, offsets)
 }

@@ -53,8 +53,8 @@ func (m *Manifest) plan() {
 	slices.SortStableFunc(m.Topics, func(a, b *Topic) int { return cmp.Or(rank[a]-rank[b], depth(a)-depth(b)) })
 }
 
-// keepArchivedJobs changes the setting that would delete a topic's archived jobs right after a restore, because their
-// new offsets are below the log start. An earlier log start would not help if the backup exceeds retention.bytes.
+// keepArchivedJobs changes the setting that would delete a topic's archived jobs right after a restore, if they
+// are below the log start or the backup exceeds retention.bytes.
 func (t *Topic) keepArchivedJobs() {
 	if len(t.Archived.Jobs) > 0 && t.Settings[proto.TopicConfigRetentionUnfinished] == "delete" {
 		t.Settings[proto.TopicConfigRetentionUnfinished] = "keep"

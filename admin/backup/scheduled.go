@@ -6,14 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"path/filepath"
 	"strconv"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -140,10 +138,10 @@ func (j *Job) copyScheduled(ctx context.Context, s *Scheduled, d *pulsemq.TopicD
 			operate.NewMessage(recordOf(&one.Message), math.MaxInt).Content})
 	}
 	name := s.file(j.Dir, d.ID.String())
-	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+	if err := j.files().MkdirAll(filepath.Dir(name)); err != nil {
 		return err
 	}
-	w, err := newWriter(name, &s.File)
+	w, err := newWriter(j.files(), name, &s.File)
 	if err != nil {
 		return err
 	}
@@ -162,7 +160,42 @@ func (j *Job) copyScheduled(ctx context.Context, s *Scheduled, d *pulsemq.TopicD
 	return errors.Join(err, w.close())
 }
 
+// eachScheduled calls visit for each of a topic's scheduled messages.
+func (j *Job) eachScheduled(t *Topic, visit func(*pulsemq.Message) error) error {
+	if t.Scheduled.Run == 0 {
+		return nil
+	}
+	return readRecords(j.files(), t.Scheduled.file(j.Dir, t.ID), &t.Scheduled.File, func(r *proto.Record) error {
+		m, err := messageOf(t.Name, r)
+		if err != nil {
+			return err
+		}
+		return visit(&m)
+	})
+}
+
+// schedules returns a topic's recurring schedules.
+func (t *Topic) schedules() (all []pulsemq.Schedule, _ error) {
+	for _, s := range t.Scheduled.Schedules {
+		r := proto.Record{Key: operate.Value{Text: s.Message.Key, Base64: s.Message.KeyBase64}.Bytes(),
+			Value: s.Message.Bytes()}
+		for _, h := range s.Message.Headers {
+			r.Headers = append(r.Headers, proto.Header{Key: []byte(h.Key), Value: h.Bytes()})
+		}
+		m, err := messageOf(t.Name, &r)
+		if err != nil {
+			return nil, fmt.Errorf("schedule %q: %w", s.Name, err)
+		}
+		all = append(all, pulsemq.Schedule{Name: s.Name, Cron: s.Cron, TimeZone: s.TimeZone, CatchUp: s.CatchUp, Message: m})
+	}
+	return all, nil
+}
+
 func (j *Job) restoreScheduled(ctx context.Context, t *Topic) error {
+	schedules, err := t.schedules()
+	if err != nil {
+		return err
+	}
 	producer, err := j.Client.NewProducer(pulsemq.ProducerDeliveryTimeout(j.Timeout))
 	if err != nil {
 		return err
@@ -174,41 +207,15 @@ func (j *Job) restoreScheduled(ctx context.Context, t *Topic) error {
 			fail(err)
 		}
 	}
-	var records proto.RecordIterator
-	s := &t.Scheduled
-	err = readBatches(s.file(j.Dir, t.ID), &s.File, func(b proto.Batch) error {
-		for records.Reset(b, core.DecompressedBytesMax); records.Next(); {
-			m, err := messageOf(t.Name, records.Record())
-			if err == nil {
-				err = producer.SendAsync(sending, &m, done)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return cmp.Or(records.Err(), sending.Err())
+	err = j.eachScheduled(t, func(m *pulsemq.Message) error {
+		return cmp.Or(sending.Err(), producer.SendAsync(sending, m, done))
 	})
 	closeErr := producer.Close(ctx)
 	err = cmp.Or(context.Cause(sending), err, closeErr)
-	for i := 0; i < len(s.Schedules) && err == nil; i++ {
-		err = j.restoreSchedule(ctx, t.Name, &s.Schedules[i])
+	for i := 0; i < len(schedules) && err == nil; i++ {
+		_, err = within(ctx, j, func(ctx context.Context) (time.Time, error) {
+			return j.Client.Admin().SetSchedule(ctx, schedules[i])
+		})
 	}
-	return err
-}
-
-func (j *Job) restoreSchedule(ctx context.Context, topic string, s *Schedule) error {
-	r := proto.Record{Key: operate.Value{Text: s.Message.Key, Base64: s.Message.KeyBase64}.Bytes(),
-		Value: s.Message.Bytes()}
-	for _, h := range s.Message.Headers {
-		r.Headers = append(r.Headers, proto.Header{Key: []byte(h.Key), Value: h.Bytes()})
-	}
-	m, err := messageOf(topic, &r)
-	if err != nil {
-		return err
-	}
-	_, err = within(ctx, j, func(ctx context.Context) (time.Time, error) {
-		return j.Client.Admin().SetSchedule(ctx, pulsemq.Schedule{Name: s.Name, Cron: s.Cron,
-			TimeZone: s.TimeZone, CatchUp: s.CatchUp, Message: m})
-	})
 	return err
 }

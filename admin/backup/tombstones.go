@@ -16,7 +16,8 @@ import (
 
 // A gap in a compacted partition's offsets may have been a tombstone for a key that the backup has. A run that
 // finds a gap therefore writes a tombstone for each of the backup's keys that the source lacks (ADR 25).
-// Each of these is a batch of its own, with the offset of the run's last gap, where a restore inserts it.
+// Each has the offset of the run's last gap. Its own offset is unknown, so a restore doesn't store it. It omits
+// the key's earlier records instead, as the source's compaction has.
 // The time since the last run can't replace the comparison, because delete.retention.ms may have been lower since.
 
 const cleanupKey = "cleanup.policy"
@@ -71,9 +72,9 @@ func (j *Job) liveKeys(t *Topic, number uint32, gap int64) (map[keyHash]int64, e
 		}
 		return nil
 	}
-	err := readRecords(t.file(j.Dir, int(number)), p, note)
+	err := readRecords(j.files(), t.file(j.Dir, int(number)), p, note)
 	if err == nil && p.Tombstones != nil {
-		err = readRecords(t.tombstoneFile(j.Dir, number), p.Tombstones, note)
+		err = readRecords(j.files(), t.tombstoneFile(j.Dir, number), p.Tombstones, note)
 	}
 	return keys, err
 }
@@ -114,13 +115,13 @@ func (j *Job) addMissedTombstones(ctx context.Context, t *Topic, number uint32, 
 	if p.Tombstones != nil {
 		*file = *p.Tombstones // the manifest still refers to the original
 	}
-	w, err := newWriter(t.tombstoneFile(j.Dir, number), file)
+	w, err := newWriter(j.files(), t.tombstoneFile(j.Dir, number), file)
 	if err != nil {
 		return err
 	}
 	p.Tombstones = file
 	var superseded []int64
-	err = readRecords(t.file(j.Dir, int(number)), p, func(r *proto.Record) error {
+	err = readRecords(j.files(), t.file(j.Dir, int(number)), p, func(r *proto.Record) error {
 		last, deleted := keys[hashKey(r.Key)]
 		if !deleted || r.Key == nil {
 			return nil
@@ -136,36 +137,25 @@ func (j *Job) addMissedTombstones(ctx context.Context, t *Topic, number uint32, 
 	return archive.addSuperseded(ctx, number, superseded)
 }
 
-// missedTombstones returns a partition's missed tombstones as batches. Each has the offset of its gap.
-func (j *Job) missedTombstones(t *Topic, number uint32, omitted omittedKeys) (batches []proto.Batch, _ error) {
-	file := t.Partitions[number].Tombstones
+// deletedKeys has the offset of each key's last missed tombstone in a partition.
+type deletedKeys map[keyHash]int64
+
+func (j *Job) deletedKeys(t *Topic, number uint32) (deletedKeys, error) {
+	file, deleted := t.Partitions[number].Tombstones, deletedKeys{}
 	if file == nil {
 		return nil, nil
 	}
-	var builder proto.BatchBuilder
-	var gap int64
-	flush := func() error {
-		b, err := builder.Build()
-		if err == nil {
-			b.SetBaseOffset(gap)
-			batches, builder = append(batches, b), proto.BatchBuilder{}
-		}
-		return err
-	}
-	err := readRecords(t.tombstoneFile(j.Dir, number), file, func(r *proto.Record) error {
-		if omitted.omits(r) {
-			return nil
-		}
-		if n := builder.Count(); n > 0 && (r.Offset != gap || n == batchRecords || builder.BytesWith(r) > batchBytes) {
-			if err := flush(); err != nil {
-				return err
-			}
-		}
-		gap = r.Offset
-		return builder.Append(r)
+	return deleted, readRecords(j.files(), t.tombstoneFile(j.Dir, number), file, func(r *proto.Record) error {
+		deleted[hashKey(r.Key)] = r.Offset
+		return nil
 	})
-	if err == nil && builder.Count() > 0 {
-		err = flush()
+}
+
+// omits reports whether a missed tombstone has deleted a record.
+func (d deletedKeys) omits(r *proto.Record) bool {
+	if len(d) == 0 || r.Key == nil {
+		return false
 	}
-	return batches, err
+	last, found := d[hashKey(r.Key)]
+	return found && r.Offset <= last
 }

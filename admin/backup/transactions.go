@@ -1,20 +1,12 @@
 package backup
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/core"
 )
-
-// mayHaveTransactions returns false only if the cluster has never had a transaction.
-func (j *Job) mayHaveTransactions(ctx context.Context) bool {
-	_, err := j.describeNow(ctx, core.TransactionsTopic)
-	return !errors.Is(err, pulsemq.ErrUnknownTopic)
-}
 
 // awaitTransactions waits until the transactions that were open when p was described have ended, and
 // then raises p.HighWatermark to include their records. A transaction becomes visible one partition

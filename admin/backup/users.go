@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -24,6 +23,9 @@ const (
 	// usersFormatACLs marks a file that has ACLs, so that older releases don't restore it without them.
 	usersFormatACLs = 2
 )
+
+// ErrNoUsers means that a backup was made without users.
+var ErrNoUsers = errors.New("has no users")
 
 // usersFile holds users, roles, grants, ACLs and quotas.
 type usersFile struct {
@@ -56,10 +58,10 @@ func (j *Job) BackUpUsers(ctx context.Context) (UsersSummary, error) {
 	}
 	principals := slices.DeleteFunc(all.Principals,
 		func(p pulsemq.Principal) bool { return access.BuiltIn(p.Name) })
-	if err := os.MkdirAll(j.Dir, 0o700); err != nil {
+	if err := j.files().MkdirAll(j.Dir); err != nil {
 		return UsersSummary{}, err
 	}
-	locked, err := lock(j.Dir)
+	locked, err := j.files().Lock(j.Dir)
 	if err != nil {
 		return UsersSummary{}, err
 	}
@@ -69,8 +71,8 @@ func (j *Job) BackUpUsers(ctx context.Context) (UsersSummary, error) {
 	if len(all.ACLs) > 0 {
 		file.Format = usersFormatACLs
 	}
-	return UsersSummary{Time: file.Time, Principals: len(principals), Copied: len(principals), ACLs: len(all.ACLs)},
-		replaceJSON(j.Dir, usersName, file)
+	_, err = replaceJSON(j.files(), j.Dir, usersName, file)
+	return UsersSummary{Time: file.Time, Principals: len(principals), Copied: len(principals), ACLs: len(all.ACLs)}, err
 }
 
 // VerifyUsers checks the backup's users. It needs no client.
@@ -81,9 +83,9 @@ func (j *Job) VerifyUsers(context.Context) (UsersSummary, error) {
 
 func (j *Job) readUsers() (_ *proto.DescribeAccessResponse, s UsersSummary, _ error) {
 	name := filepath.Join(j.Dir, usersName)
-	text, err := os.ReadFile(name)
+	text, err := readFile(j.files(), name)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("the backup in %s has no users: to include them, create the backup with pulsectl backup --users", j.Dir)
+		err = fmt.Errorf("the backup in %s %w", j.Dir, ErrNoUsers)
 	}
 	if err != nil {
 		return nil, s, err

@@ -19,8 +19,10 @@ func newBackup(s *session) *cobra.Command {
 		Short: "Back up topics to a directory while the cluster is running",
 		Long: `Backs up topics (all of them by default) up to their current end. The backup includes
 messages, topic settings, scheduled messages, cron schedules, committed offsets, and queue
-groups with their jobs' states. With --users, it also includes users,
-their password hashes and grants.
+groups with their jobs' states. If the cluster has users or ACLs, the backup includes them
+too, with their password hashes. To leave them out, add --users=false.
+
+Your user must be allowed to see every group, and every topic unless you name some.
 
 A later backup to the same directory copies only what is new. The MISSED column counts
 offsets that were corrupt, or were deleted between two backups.`,
@@ -28,17 +30,18 @@ offsets that were corrupt, or were deleted between two backups.`,
 		Args:    dirArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			job.Dir, job.Topics = args[0], args[1:]
-			err := users.check(&job)
-			if err == nil && users.wanted() {
-				err = s.copyUsers(cmd.Context(), &job, "Backed up", job.BackUpUsers)
-			}
-			if err != nil || users.only {
+			if err := users.check(cmd, &job); err != nil {
 				return err
 			}
-			return s.copyTopics(cmd.Context(), &job, job.Backup)
+			return s.withJob(cmd.Context(), &job, func(ctx context.Context) error {
+				if err := s.backUpUsers(ctx, &job, users); err != nil || users.only {
+					return err
+				}
+				return s.copyTopics(ctx, &job, job.Backup)
+			})
 		},
 	}
-	users.declare(cmd, "back up")
+	users.declare(cmd, "back up", true)
 	cmd.Flags().BoolVar(&job.SkipCorrupt, "skip-damaged", false,
 		"skip corrupt messages instead of failing")
 	cmd.Flags().BoolVar(&job.ReplaceRecreated, "replace-recreated", false,
@@ -54,10 +57,14 @@ func newRestore(s *session) *cobra.Command {
 		Use:   "restore DIR [TOPIC...]",
 		Short: "Restore topics from a backup",
 		Long: `Verifies a backup, then creates its topics (all of them by default) with their messages
-and committed offsets. Messages keep their partition, order, timestamp, key and headers.
-Offsets are renumbered from 0.
+and committed offsets. Messages keep their partition, offset, timestamp and expiration time.
 
 A restore never changes an existing topic. Stop the topics' producers and consumers first.
+If a restore is interrupted, run it again to continue. If no backup run has finished,
+you must name the topics to salvage.
+
+Users are restored only with --users. If the backup has deny ACLs that the cluster lacks,
+you must choose between --users and --users=false.
 
 Existing users are not changed either, unless you add --match-users. The users, passwords,
 roles, permissions and quotas then match the backup, and all others are deleted. That never
@@ -67,7 +74,7 @@ from the backup and is not named with --keep-user.`,
 		Args:    dirArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			job := backup.Job{Dir: args[0], Topics: args[1:]}
-			if err := users.check(&job); err != nil {
+			if err := users.check(cmd, &job); err != nil {
 				return err
 			}
 			if err := match.check(users); err != nil {
@@ -76,19 +83,23 @@ from the backup and is not named with --keep-user.`,
 			if dryRun {
 				return s.verifyBackup(cmd.Context(), &job, users)
 			}
-			var findings error
-			if users.wanted() {
-				findings = s.restoreUsers(cmd.Context(), &job, match)
+			if !users.only { // before any users are restored
+				if err := job.CheckRestorable(); err != nil {
+					return err
+				}
+			}
+			return s.withJob(cmd.Context(), &job, func(ctx context.Context) error {
+				findings := s.restoreUsers(ctx, &job, users, match)
 				if users.only || findings != nil && findings != errFindings {
 					return findings
 				}
-			}
-			return cmp.Or(s.copyTopics(cmd.Context(), &job, job.Restore), findings)
+				return cmp.Or(s.copyTopics(ctx, &job, job.Restore), findings)
+			})
 		},
 	}
-	users.declare(cmd, "restore")
+	users.declare(cmd, "restore", false)
 	match.declare(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "verify the backup's checksums without restoring it (needs no broker)")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "verify that the backup can be restored, without restoring it (needs no broker)")
 	return cmd
 }
 
@@ -98,12 +109,12 @@ func (s *session) verifyBackup(ctx context.Context, job *backup.Job, users users
 			return err
 		}
 	}
-	if users.wanted() {
+	if users.wanted() || !users.chosen {
 		done, err := job.VerifyUsers(ctx)
 		if err == nil {
 			err = s.printUsers("Verified", done.Principals, done)
 		}
-		if err != nil {
+		if err != nil && (users.chosen || !errors.Is(err, backup.ErrNoUsers)) {
 			return err
 		}
 	}
@@ -118,14 +129,19 @@ func dirArgument(cmd *cobra.Command, args []string) error {
 	return oneArgument("DIR")(cmd, args[:min(len(args), 1)])
 }
 
-func (s *session) copyTopics(ctx context.Context, job *backup.Job,
-	run func(context.Context) ([]backup.Summary, error)) error {
+// withJob connects a job to the cluster while run runs.
+func (s *session) withJob(ctx context.Context, job *backup.Job, run func(context.Context) error) error {
 	client, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	job.Client, job.Timeout = client, s.timeout
+	return run(ctx)
+}
+
+func (s *session) copyTopics(ctx context.Context, job *backup.Job,
+	run func(context.Context) ([]backup.Summary, error)) error {
 	stop := s.progress(func() string { return counted(job.Copied.Load(), "message") })
 	done, err := run(ctx)
 	stop()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -9,40 +10,48 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pulsemq/pulsemq/admin/backup"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
 // usersChoice selects whether a backup or a restore includes users.
-type usersChoice struct{ with, only bool }
+type usersChoice struct {
+	with, only bool
+	chosen     bool // one of the flags was given
+}
 
-func (u *usersChoice) declare(cmd *cobra.Command, verb string) {
-	cmd.Flags().BoolVar(&u.with, "users", false,
+func (u *usersChoice) declare(cmd *cobra.Command, verb string, byDefault bool) {
+	cmd.Flags().BoolVar(&u.with, "users", byDefault,
 		"also "+verb+" users, password hashes, roles, grants, ACLs and quotas (needs the secure permission)")
 	cmd.Flags().BoolVar(&u.only, "users-only", false, verb+" only users and their permissions, without topics")
 }
 
 func (u *usersChoice) wanted() bool { return u.with || u.only }
 
-func (u *usersChoice) check(job *backup.Job) error {
+func (u *usersChoice) check(cmd *cobra.Command, job *backup.Job) error {
+	u.chosen = cmd.Flags().Changed("users") || u.only
 	if u.only && len(job.Topics) > 0 {
 		return usagef("--users-only cannot be used with topic names: to include both users and topics, use --users")
 	}
 	return nil
 }
 
-// copyUsers backs up or restores users.
-func (s *session) copyUsers(ctx context.Context, job *backup.Job, verb string,
-	run func(context.Context) (backup.UsersSummary, error)) error {
-	client, err := s.connect(ctx)
-	if err != nil {
+// backUpUsers backs up the users if they are wanted. By default, they are wanted if the cluster has any.
+func (s *session) backUpUsers(ctx context.Context, job *backup.Job, users usersChoice) error {
+	if !users.wanted() {
+		return nil
+	}
+	if !users.chosen {
+		if has, err := job.ClusterHasUsers(ctx); err != nil || !has {
+			return err
+		}
+	}
+	done, err := job.BackUpUsers(ctx)
+	if errors.Is(err, pulsemq.ErrNotAllowed) && !users.only {
+		return fmt.Errorf("cannot back up users and ACLs: %w; to back up the topics without them, add --users=false", err)
+	} else if err != nil {
 		return err
 	}
-	defer client.Close()
-	job.Client, job.Timeout = client, s.timeout
-	done, err := run(ctx)
-	if err != nil {
-		return err
-	}
-	return s.printUsers(verb, done.Copied, done)
+	return s.printUsers("Backed up", done.Copied, done)
 }
 
 func (s *session) printUsers(verb string, count int, done backup.UsersSummary) error {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -55,16 +56,19 @@ func keptUsers(names []string) (principals []string, err error) {
 }
 
 // restoreUsers returns errFindings if the users should match the backup, but an administrator doesn't.
-func (s *session) restoreUsers(ctx context.Context, job *backup.Job, match usersMatch) error {
-	if !match.wanted {
-		return s.copyUsers(ctx, job, "Restored", job.RestoreUsers)
+func (s *session) restoreUsers(ctx context.Context, job *backup.Job, users usersChoice, match usersMatch) error {
+	switch {
+	case !users.chosen:
+		return s.checkUsersLeftOut(ctx, job)
+	case !users.wanted():
+		return nil
+	case !match.wanted:
+		done, err := job.RestoreUsers(ctx)
+		if err != nil {
+			return err
+		}
+		return s.printUsers("Restored", done.Copied, done)
 	}
-	client, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	job.Client, job.Timeout = client, s.timeout
 	done, plan, err := job.MatchUsers(ctx, match.keep)
 	if err != nil {
 		return err
@@ -75,6 +79,21 @@ func (s *session) restoreUsers(ctx context.Context, job *backup.Job, match users
 	fmt.Fprintf(s.err, "These administrators or their roles differ from the backup, and were not changed: %s. If one is this cluster's own, name it with --keep-user. Otherwise, delete it and restore again.\n",
 		printable(strings.Join(plan.Held, ", ")))
 	return errFindings
+}
+
+// checkUsersLeftOut requires a choice if a restore without the backup's users could let someone read its messages.
+func (s *session) checkUsersLeftOut(ctx context.Context, job *backup.Job) error {
+	switch missing, err := job.MissingDenies(ctx); {
+	case errors.Is(err, backup.ErrNoUsers):
+		return nil
+	case err != nil:
+		return fmt.Errorf("cannot compare the backup's deny ACLs with the cluster's: %w; to skip that, add --users=false", err)
+	case missing > 0:
+		return fmt.Errorf("nothing was restored: the backup has %s that the cluster may lack; add --users to restore users and ACLs too, or --users=false to restore only the topics",
+			counted(missing, "deny ACL"))
+	}
+	fmt.Fprintln(s.err, "The backup also has users, which are restored only with --users.")
+	return nil
 }
 
 func (s *session) printMatch(done backup.UsersSummary, plan *spec.AccessPlan) error {
