@@ -184,7 +184,7 @@ func TestRecoveryKeepsTheStatesOfJobs(t *testing.T) {
 			s.produce("jobs", 0, batch...)
 		}
 		s.work(len(values), byName)
-		_, err := s.admin.DeleteRecords(s.ctx, "jobs", 0, 1) // a restore then renumbers the offsets
+		_, err := s.admin.DeleteRecords(s.ctx, "jobs", 0, 1)
 		must(t, err)
 		s.produce("jobs", 0, "in flight")
 		s.work(1, func(job *pulsemq.QueueMessage) *pulsemq.QueueOutcome { return job.HandOff(time.Hour) })

@@ -153,8 +153,8 @@ func (g *partitionGuard) claimKey(ctx context.Context, l *roundLetter) (objectio
 	claim := keyValue{offset: l.job.Offset, timestamp: m.Timestamp.UnixMilli(), hash: fieldHash(m.Value),
 		replayed: true, own: true, group: m.ReplayGroup}
 	if v, found := k.values[key]; found {
-		// A restore renumbers offsets, so they can't be compared with the dead letter's. In the job's own topic,
-		// any ordinary message that has outlived the job is newer.
+		// An older release's restore may have renumbered the offsets, so they can't be compared with the dead letter's.
+		// In the job's own topic, any ordinary message that has outlived the job is newer.
 		older := (v.replayed || l.job.Topic != g.topic) && v.timestamp < claim.timestamp ||
 			v.own && v.offset < claim.offset && v.timestamp == claim.timestamp
 		if v.hash != claim.hash && !older {

@@ -67,10 +67,19 @@ func TestBackupOfEachRelease(t *testing.T) {
 		s.with(old).Start()
 		s.fill(old, "")
 		s.root(old).Run("backup " + backup)
+		const gaps = `consume outcomes --format %o\n` // aborted transactions have left them
+		var offsets string
+		if old.level >= hasTransactions {
+			offsets = s.ctl(old, gaps)
+		}
 		s.Crash()
 
 		restored := &fixture{t, processtest.Start(t, withoutLogins)}
+		restored.root(current).Run("restore " + backup + " --dry-run")
 		restored.root(current).Run("restore " + backup)
+		if offsets != "" {
+			restored.wantOutput(gaps, offsets)
+		}
 		restored.wantMessages(old)
 		if old.level >= backsUpJobStates {
 			restored.wantJobs()

@@ -63,7 +63,7 @@ func (b *batch) run(r *route) {
 	defer b.bucket.Close()
 	defer b.stopBrokers()
 	recovered := r.recover(b)
-	b.each(recovered, func(a *application) { a.verify(r.keepsOffsets) })
+	b.each(recovered, (*application).verify)
 	b.checkAlerts(recovered, false)
 	b.awaitMove(recovered)
 	if b.clustered {

@@ -12,7 +12,7 @@ import (
 )
 
 // moments is about the number of different commands that a backup sends.
-const moments = 10
+const moments = 12
 
 // A gate is a proxy that stops a backup between its stages, as large topics would. It knows nothing about those
 // stages: a new moment begins whenever the backup sends a command for the first time.

@@ -43,7 +43,7 @@ func TestAKillMayInterruptPrefetchedJobs(t *testing.T) {
 	a := newApplication(history{route: "restart"}, 0)
 	t.Setenv("TMPDIR", t.TempDir())
 	b := &batch{options: &options{programs: processtest.Programs(t)}, ctx: t.Context(), applications: []*application{a}}
-	if f := try(func() { b.run(&route{keepsOffsets: true, recover: (*batch).killWorkingBroker}) }); f != nil || !a.verified {
+	if f := try(func() { b.run(&route{recover: (*batch).killWorkingBroker}) }); f != nil || !a.verified {
 		t.Errorf("the batch failed with %v and its history with %v, want no failure", f, a.failure)
 	}
 }

@@ -68,7 +68,7 @@ func (a *application) setUpEvents() {
 	}
 }
 
-// advance commits the next offset in some partitions. Those topics have no gaps, so every route keeps the offsets.
+// advance commits the next offset in some partitions.
 func (a *application) advance(partitions ...uint32) {
 	next := offsets{}
 	for _, p := range partitions {

@@ -12,26 +12,25 @@ import (
 // A route is a way to recover. Its function plays the histories, tells their models what the route doesn't
 // promise, and returns the recovered broker.
 type route struct {
-	name         string
-	keepsOffsets bool
-	recover      func(*batch) *broker
+	name    string
+	recover func(*batch) *broker
 }
 
 // routes has all routes. The failback costs two recoveries, so it is not among the pairRoutes.
-var routes = append(slices.Clip(pairRoutes), route{failbackRoute, true, (*batch).failBack})
+var routes = append(slices.Clip(pairRoutes), route{failbackRoute, (*batch).failBack})
 
 // pairRoutes are the routes whose fixed histories cover every pair of features.
 var pairRoutes = []route{
-	{"restart", true, (*batch).restart},
-	{"backup", false, func(b *batch) *broker { return b.backUp(false) }},
-	{"repeated-backup", false, func(b *batch) *broker { return b.backUp(true) }},
-	{"mirror", true, (*batch).promoteMirror},
-	{"bucket", true, (*batch).restoreBucket},
-	{"upgrade", true, (*batch).upgrade},
-	{"upgrade-0.8", true, func(b *batch) *broker { return b.migrate(release08) }},
-	{"upgrade-0.7", true, func(b *batch) *broker { return b.migrate(release07) }},
-	{"upgrade-0.6", true, func(b *batch) *broker { return b.migrate(release06) }},
-	{"upgrade-0.5", true, func(b *batch) *broker { return b.migrate(release05) }},
+	{"restart", (*batch).restart},
+	{"backup", func(b *batch) *broker { return b.backUp(false) }},
+	{"repeated-backup", func(b *batch) *broker { return b.backUp(true) }},
+	{"mirror", (*batch).promoteMirror},
+	{"bucket", (*batch).restoreBucket},
+	{"upgrade", (*batch).upgrade},
+	{"upgrade-0.8", func(b *batch) *broker { return b.migrate(release08) }},
+	{"upgrade-0.7", func(b *batch) *broker { return b.migrate(release07) }},
+	{"upgrade-0.6", func(b *batch) *broker { return b.migrate(release06) }},
+	{"upgrade-0.5", func(b *batch) *broker { return b.migrate(release05) }},
 }
 
 func routeNamed(name string) *route {

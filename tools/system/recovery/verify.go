@@ -14,13 +14,13 @@ import (
 )
 
 // verify drains the recovered broker and compares it with the model. It then checks that the queue still works.
-func (a *application) verify(keepsOffsets bool) {
+func (a *application) verify() {
 	a.doing = "draining the recovered broker"
 	found := observed{}
 	a.observeTopics(found)
 	a.awaitListedGroups()
 	a.observeGroups(found)
-	a.observeMessages(found, keepsOffsets)
+	a.observeMessages(found)
 	if a.hasEvents() {
 		a.observeOffsets(found)
 		a.observePins(found)
@@ -28,7 +28,7 @@ func (a *application) verify(keepsOffsets bool) {
 	if a.hasReplay() {
 		a.observeReplay(found)
 	}
-	if a.has("topic-ttl") && keepsOffsets {
+	if a.has("topic-ttl") {
 		a.checkTrim()
 	}
 	if a.has("filter") {
@@ -142,7 +142,7 @@ func (a *application) read(topic string) (all []pulsemq.Record) {
 	}
 }
 
-func (a *application) observeMessages(found observed, keepsOffsets bool) {
+func (a *application) observeMessages(found observed) {
 	waiting := a.listScheduled()
 	for _, m := range waiting.Messages {
 		found.add(a.identify(m.Key, m.Value, m.Headers).name(), scheduled)
@@ -150,13 +150,9 @@ func (a *application) observeMessages(found observed, keepsOffsets bool) {
 	for _, s := range waiting.Schedules {
 		found.add("schedule "+s.Name, s.Cron)
 	}
-	committed, newest, seen := a.agreedOffsets(a.consumerGroup(), a.name), offsets{}, map[*message]int{}
+	committed, seen := a.agreedOffsets(a.consumerGroup(), a.name), map[*message]int{}
 	a.awaitVisible()
 	for _, r := range a.read(a.name) {
-		if a.addedTombstone(&r) {
-			delete(found, "key "+string(r.Key))
-			continue
-		}
 		m := a.identify(r.Key, r.Value, r.Headers)
 		if a.compacts {
 			found["key "+m.key] = []string{m.tableValue()}
@@ -169,11 +165,8 @@ func (a *application) observeMessages(found observed, keepsOffsets bool) {
 		} else {
 			found.add(m.name(), unread)
 		}
-		if m.checkAttributes(&r); m.copies == 0 && m.offset >= 0 {
-			if m.offset < newest[r.Partition] || keepsOffsets && r.Offset != m.offset {
-				fail("moved message", "%s has moved from offset %d to %d, or is out of order", m.name(), m.offset, r.Offset)
-			}
-			newest[r.Partition] = m.offset + 1
+		if a.checkAttributes(m, &r); m.copies == 0 && m.offset >= 0 && r.Offset != m.offset {
+			fail("moved message", "%s has moved from offset %d to %d", m.name(), m.offset, r.Offset)
 		}
 	}
 	for _, messages := range a.transactions {
@@ -184,14 +177,17 @@ func (a *application) observeMessages(found observed, keepsOffsets bool) {
 	}
 }
 
-// addedTombstone reports whether a restore has written a record in place of a tombstone that the backup missed.
-func (a *application) addedTombstone(r *pulsemq.Record) bool {
-	return a.compacts && r.Value == nil && len(r.Headers) == 0
-}
+// topicTTL is the TTL of the feature topic-ttl.
+const topicTTL = 48 * time.Hour
 
 // checkAttributes compares everything that identify doesn't. A copy has no TTL, and may have a new timestamp.
-func (m *message) checkAttributes(r *pulsemq.Record) {
+func (a *application) checkAttributes(m *message, r *pulsemq.Record) {
 	expires, timestamp := max(0, r.ExpiresAt().UnixMilli()), r.Timestamp.UnixMilli()
+	// A restore gives each message the time at which the topic's TTL ends.
+	if left := time.Until(r.ExpiresAt()); a.has("topic-ttl") && strings.HasSuffix(a.route, "backup") && m.expires == 0 &&
+		left > topicTTL-time.Hour && left <= topicTTL {
+		expires = 0
+	}
 	if r.Partition != m.partition || r.ID() != m.id || r.Priority() != m.priority ||
 		m.copies == 0 && (expires != m.expires || m.timestamp != 0 && timestamp != m.timestamp) {
 		fail("changed message", "got partition %d, ID %q, priority %d, expiration %d and timestamp %d, want %+v",
