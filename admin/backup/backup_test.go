@@ -98,7 +98,10 @@ func TestBackupReportsANamedTopicThatIsDeleted(t *testing.T) {
 	if !errors.Is(err, pulsemq.ErrUnknownTopic) {
 		t.Errorf("got %v, want an error for the deleted topic", err)
 	}
-	restored(t, j.Dir).wantMessages("users", "a=1")
+	d := startBroker(t)
+	_, err = d.job(j.Dir, "events", "users").Restore(d.ctx)
+	must(t, err)
+	d.wantMessages("users", "a=1")
 }
 
 func TestBackupKeepsBothCopiesOfARecreatedTopic(t *testing.T) {

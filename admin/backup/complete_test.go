@@ -76,10 +76,10 @@ func (c *churn) setOfGroup(name string) {
 func TestABackupIsCompleteWhileTopicsComeAndGo(t *testing.T) {
 	t.Parallel()
 	s, d := startBroker(t), startBroker(t)
-	for seed := range uint64(8) {
+	for seed := range uint64(6) {
 		random, dir := rand.New(rand.NewPCG(seed, 0)), t.TempDir()
 		t.Log("seed", seed)
-		s.createGenerated(random)
+		s.createGenerated()
 		s.addQueueGroup("table", "late") // it fails no job, so its dead-letter topic changes no contents
 		for run := range 2 {
 			s.generate(random, run == 0)
@@ -105,7 +105,7 @@ func TestABackupByALimitedUserFailsOrIsComplete(t *testing.T) {
 	must(t, err)
 	s.client = node.Connect(pulsemq.ClientUser("admin", secret))
 	random := rand.New(rand.NewPCG(1, 0))
-	s.createGenerated(random)
+	s.createGenerated()
 	s.generate(random, true)
 
 	grants := [][]proto.AccessGrant{

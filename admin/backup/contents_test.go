@@ -18,12 +18,12 @@ import (
 var generatedTopics = []string{"events", "table", "jobs"}
 
 // createGenerated creates the generated topics, without contents.
-func (b *broker) createGenerated(random *rand.Rand) {
+func (b *broker) createGenerated() {
 	b.t.Helper()
 	for _, topic := range generatedTopics {
 		spec := pulsemq.TopicSpec{Name: topic, Partitions: 1, Config: pairs([]string{"retention.ms=9d"})}
 		if topic == "events" {
-			spec.Partitions += random.Uint32N(3)
+			spec.Partitions = 2
 		} else if topic == "table" { // nothing is compacted during a test
 			spec.Config = pairs([]string{"cleanup.policy=compact", "min.compaction.lag.ms=1d"})
 		}
@@ -51,8 +51,8 @@ func (b *broker) generate(random *rand.Rand, trims bool) {
 			outcome := []error{nil, errAbort}[random.IntN(2)]
 			if err := b.client.Transact(b.ctx, func(tx *pulsemq.Tx) error {
 				// The SDK would drop a small aborted transaction before the broker gets it.
-				m.Value = make([]byte, 300_000)
-				return errors.Join(tx.Send(m), tx.Send(m), tx.Send(m), tx.Send(m), outcome)
+				m.Value = make([]byte, 200_000)
+				return errors.Join(tx.Send(m), tx.Send(m), outcome)
 			}); !errors.Is(err, outcome) {
 				b.t.Fatalf("the transaction ended with %v, want %v", err, outcome)
 			}

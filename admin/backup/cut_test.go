@@ -108,13 +108,13 @@ func TestBackupHasEachTransactionCompletelyOrNotAtAll(t *testing.T) {
 func TestLeftOutRecordsHaveTheirOwnBatches(t *testing.T) {
 	topic := Topic{Partitions: []Partition{{LeftOut: Ranges{{2, 4}}}}}
 	name, p := filepath.Join(t.TempDir(), "0.batches"), &topic.Partitions[0]
-	w, err := newWriter(name, p)
+	w, err := newWriter(localFiles{}, name, p)
 	for offset := int64(0); offset < 5 && err == nil; offset++ {
 		err = w.add(&pulsemq.Record{Offset: offset, Timestamp: time.UnixMilli(1)}, false)
 	}
 	var bases []int64
 	if err == nil {
-		err = errors.Join(w.close(), readBatches(name, p, func(b proto.Batch) error {
+		err = errors.Join(w.close(), readBatches(localFiles{}, name, p, func(b proto.Batch) error {
 			bases = append(bases, b.BaseOffset())
 			return nil
 		}))

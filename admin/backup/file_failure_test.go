@@ -144,7 +144,7 @@ func TestABackupSurvivesAFailureOfEachFileOperation(t *testing.T) {
 	t.Parallel()
 	s, d, earlier := startBroker(t), startBroker(t), t.TempDir()
 	random := rand.New(rand.NewPCG(2, 0))
-	s.createGenerated(random)
+	s.createGenerated()
 	copyOfEarlier := func() string {
 		dir := t.TempDir()
 		must(t, os.CopyFS(dir, os.DirFS(earlier)))

@@ -31,7 +31,7 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) (map[string]bool, 
 		var err error
 		switch dead := t.Settings[deadLetterKey]; {
 		case before[t.Name]:
-			err = j.checkResumable(ctx, t)
+			err = j.checkResumable(ctx, t, groups)
 		case dead != "" && !after[dead]:
 			err = fmt.Errorf("topic %s needs its dead-letter topic %s; restore or create that topic too", t.Name, dead)
 		default:
@@ -48,7 +48,7 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) (map[string]bool, 
 }
 
 // checkResumable returns an error unless an existing topic is left from an interrupted restore of the same backup.
-func (j *Job) checkResumable(ctx context.Context, t *Topic) error {
+func (j *Job) checkResumable(ctx context.Context, t *Topic, groups map[string]pulsemq.GroupListing) error {
 	d, err := j.describeNow(ctx, t.Name)
 	if err != nil {
 		return err
@@ -58,6 +58,27 @@ func (j *Job) checkResumable(ctx context.Context, t *Topic) error {
 		return fmt.Errorf("topic %s already exists; delete it, or restore only the other topics", t.Name)
 	case t.stage == stageScheduling:
 		return fmt.Errorf("topic %s has only some of its scheduled messages, and resuming would repeat them; delete it, and run the restore again", t.Name)
+	case t.stage == stageLoading:
+		return j.removeLeftoverWorkers(ctx, t, groups)
+	}
+	return nil
+}
+
+// removeLeftoverWorkers removes the workers with which an interrupted restore was starting a topic's queue groups.
+// They would stay until their sessions expire. A worker that is still running rejoins by itself.
+func (j *Job) removeLeftoverWorkers(ctx context.Context, t *Topic, groups map[string]pulsemq.GroupListing) error {
+	for _, g := range t.Groups {
+		listed := groups[g.Name]
+		if !g.Queue || listed.Kind != pulsemq.GroupQueue || listed.Members != 1 {
+			continue
+		}
+		if _, err := within(ctx, j, func(ctx context.Context) (any, error) {
+			return nil, j.Client.Admin().ForceGroupOffsets(ctx, g.Name, nil)
+		}); err != nil {
+			return fmt.Errorf("group %q: %w", g.Name, err)
+		}
+		listed.Members = 0
+		groups[g.Name] = listed
 	}
 	return nil
 }

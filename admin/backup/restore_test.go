@@ -15,7 +15,6 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // interruptedConn ends a job instead of sending one of its requests.
@@ -54,7 +53,7 @@ func TestARestoreResumesAfterAnInterruptionAtAnyStep(t *testing.T) {
 	t.Parallel()
 	s, d, dir := startBroker(t, "storage.retention-interval=100ms"), startBroker(t), t.TempDir()
 	random := rand.New(rand.NewPCG(3, 0))
-	s.createGenerated(random)
+	s.createGenerated()
 	s.produce("jobs", "=archived")
 	s.reject(1)
 	s.archive(1)
@@ -87,27 +86,12 @@ func TestARestoreResumesAfterAnInterruptionAtAnyStep(t *testing.T) {
 			}
 		}
 		if !finished {
-			d.awaitNoMembers()
 			d.wantRestored(dir, want["events"]+want["table"]+want["jobs"], generatedTopics...)
 		}
 	}
 	if resumed == 0 {
 		t.Error("no restore was interrupted within a topic")
 	}
-}
-
-// awaitNoMembers removes the worker with which an interrupted restore was starting a queue group.
-func (b *broker) awaitNoMembers() {
-	processtest.Eventually(b.t, func() bool {
-		groups, err := b.job("").listGroups(b.ctx)
-		must(b.t, err)
-		for _, g := range groups {
-			if g.Members > 0 {
-				return false
-			}
-		}
-		return true
-	})
 }
 
 func TestARestoreRefusesATopicFromAnotherBackup(t *testing.T) {
