@@ -31,9 +31,11 @@ func (j *Job) checkSeesAll(ctx context.Context) error {
 	return nil
 }
 
+func usesAdminSocket(reported *pulsemq.Access) bool { return access.Kind(reported.Caller) == "local:" }
+
 // permissionsOf returns the permissions of the caller that a broker has described.
 func permissionsOf(reported *pulsemq.Access) (*access.Permissions, error) {
-	if access.Kind(reported.Caller) == "local:" { // the admin socket
+	if usesAdminSocket(reported) {
 		return access.Everything, nil
 	}
 	policy, err := access.NewPolicy(reported.Principals)
@@ -57,8 +59,9 @@ func (j *Job) ClusterHasUsers(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	listsAll := reported.Review != nil && reported.Review.AllPrincipals
-	return !listsAll || len(reported.ACLs) > 0 ||
+	// A caller that has authenticated is a user. An anonymous one sees only the denies that apply to it.
+	isUser := reported.Caller != access.Anonymous && !usesAdminSocket(reported)
+	return isUser || len(reported.ACLs) > 0 ||
 		slices.ContainsFunc(reported.Principals, func(p pulsemq.Principal) bool { return !access.BuiltIn(p.Name) }), nil
 }
 
