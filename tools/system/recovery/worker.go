@@ -39,11 +39,8 @@ func (a *application) serve(g *group, expectsMore func() bool, handle func(*puls
 		ctx, cancel := context.WithTimeout(a.ctx, wait)
 		delivery, err := worker.Poll(ctx)
 		if cancel(); !errors.Is(err, context.DeadlineExceeded) {
-			if check(err); a.addedTombstone(&delivery.Record) {
-				delivery.Ack()
-			} else {
-				handle(delivery, a.job(g, a.identify(delivery.Key, delivery.Value, delivery.Headers)))
-			}
+			check(err)
+			handle(delivery, a.job(g, a.identify(delivery.Key, delivery.Value, delivery.Headers)))
 			wait, idleReports, last = waitMin, 0, time.Now()
 			continue
 		}
