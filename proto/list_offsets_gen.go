@@ -20,12 +20,15 @@ const (
 	OffsetKindTimestamp OffsetKind = 2
 	// The first record with the highest timestamp.
 	OffsetKindMaxTimestamp OffsetKind = 3
+	// An offset below which the broker stored every record before the given time, whatever the records' timestamps
+	// are. Older brokers return INVALID_REQUEST.
+	OffsetKindAppendTime OffsetKind = 4
 )
 
 // Valid reports whether the value is defined.
 func (v OffsetKind) Valid() bool {
 	switch v {
-	case OffsetKindEarliest, OffsetKindLatest, OffsetKindTimestamp, OffsetKindMaxTimestamp:
+	case OffsetKindEarliest, OffsetKindLatest, OffsetKindTimestamp, OffsetKindMaxTimestamp, OffsetKindAppendTime:
 		return true
 	}
 	return false
@@ -42,6 +45,8 @@ func (v OffsetKind) String() string {
 		return "timestamp"
 	case OffsetKindMaxTimestamp:
 		return "max_timestamp"
+	case OffsetKindAppendTime:
+		return "append_time"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -166,9 +171,9 @@ type ListOffsetsItem struct {
 	Partition uint32
 	// The leader epoch that the client knows, or -1 if unknown.
 	LeaderEpoch int32
-	// 0 earliest, 1 latest, 2 timestamp, 3 max timestamp.
+	// 0 earliest, 1 latest, 2 timestamp, 3 max timestamp, 4 append time.
 	Kind OffsetKind
-	// Unix milliseconds. Used only if kind is 2.
+	// Unix milliseconds. Used only if kind is 2 or 4.
 	TimestampMs int64
 }
 

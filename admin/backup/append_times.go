@@ -150,7 +150,7 @@ func (j *Job) offsetAt(ctx context.Context, topic string, number uint32, at time
 		var response proto.ListOffsetsResponse
 		err := j.Client.Admin().CallLeader(ctx, topic, number, func(id pulsemq.TopicID) proto.Message {
 			return &proto.ListOffsetsRequest{Items: []proto.ListOffsetsItem{
-				{TopicID: id, Partition: number, LeaderEpoch: -1, Kind: proto.OffsetKind(4), TimestampMs: at.UnixMilli()},
+				{TopicID: id, Partition: number, LeaderEpoch: -1, Kind: proto.OffsetKindAppendTime, TimestampMs: at.UnixMilli()},
 				{TopicID: id, Partition: number, LeaderEpoch: -1, Kind: proto.OffsetKindEarliest}}}
 		}, &response)
 		if err != nil {

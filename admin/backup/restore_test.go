@@ -223,3 +223,16 @@ func TestARestoreHasAMessageThatIsOnlySmallWhenCompressed(t *testing.T) {
 		t.Errorf("got %d bytes, want the whole message", len(got))
 	}
 }
+
+func TestTheBrokerFindsOffsetsByAppendTime(t *testing.T) {
+	t.Parallel()
+	s := startBroker(t)
+	s.create("events")
+	before := time.Now().Add(-time.Minute)
+	s.send(pulsemq.Message{Topic: "events", Timestamp: time.UnixMilli(1)})
+	for at, want := range map[time.Time]int64{before: 0, time.Now().Add(time.Minute): 1} {
+		if got, err := s.job("").offsetAt(s.ctx, "events", 0, at); got != want || err != nil {
+			t.Errorf("got offset %d (%v) at %v, want %d", got, err, at, want)
+		}
+	}
+}

@@ -26,7 +26,7 @@ type offsetParts struct {
 func (o *offsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	item := &o.request.Items[i]
 	if !item.Kind.Valid() {
-		return 0, proto.CodeInvalidRequest.Errorf("invalid kind %d: must be 0 (earliest), 1 (latest), 2 (timestamp) or 3 (max timestamp)",
+		return 0, proto.CodeInvalidRequest.Errorf("invalid kind %d: must be 0 (earliest), 1 (latest), 2 (timestamp), 3 (max timestamp) or 4 (append time)",
 			uint8(item.Kind))
 	}
 	_, partition, e := o.scope.Partition(item.TopicID, item.Partition)
@@ -45,6 +45,8 @@ func (o *offsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 		q.Timestamp = item.TimestampMs
 	case proto.OffsetKindMaxTimestamp:
 		q.Lookup = mail.LookupMaxTimestamp
+	case proto.OffsetKindAppendTime:
+		q.Lookup, q.Timestamp = mail.LookupAppendTime, max(0, item.TimestampMs)
 	}
 	return shard, nil
 }

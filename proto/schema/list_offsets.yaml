@@ -15,6 +15,7 @@ enums:
       - {name: latest, value: 1, doc: 'The high watermark, which is the offset of the next visible record. It stays at the first record of the oldest open transaction.'}
       - {name: timestamp, value: 2, doc: 'The first record at or after the given timestamp, even in the middle of a batch.'}
       - {name: max_timestamp, value: 3, doc: 'The first record with the highest timestamp.'}
+      - {name: append_time, value: 4, doc: 'An offset below which the broker stored every record before the given time, whatever the records'' timestamps are. Older brokers return INVALID_REQUEST.'}
 request:
   doc: Lists the lookups.
   fields:
@@ -30,8 +31,8 @@ structs:
       - {name: topic_id, type: topic_id, doc: 'The topic ID from METADATA.'}
       - {name: partition, type: u32, doc: 'The partition number.'}
       - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown.'}
-      - {name: kind, type: offset_kind, doc: '0 earliest, 1 latest, 2 timestamp, 3 max timestamp.'}
-      - {name: timestamp_ms, type: i64, doc: 'Unix milliseconds. Used only if kind is 2.'}
+      - {name: kind, type: offset_kind, doc: '0 earliest, 1 latest, 2 timestamp, 3 max timestamp, 4 append time.'}
+      - {name: timestamp_ms, type: i64, doc: 'Unix milliseconds. Used only if kind is 2 or 4.'}
   - name: list_offsets_result
     doc: The result of one lookup.
     fields:

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// appendTimeSearch is a binary search for mail.LookupAppendTime, from which a mirror learns when retention would
-// delete the source's records. A record of unknown age counts as new.
+// appendTimeSearch is a binary search for mail.LookupAppendTime, from which a mirror or a backup learns how old
+// the source's records are. A record of unknown age counts as new.
 //
 // Invariant: the records below low were appended before the requested time.
 type appendTimeSearch struct {

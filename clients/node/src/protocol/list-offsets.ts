@@ -15,6 +15,11 @@ export const OffsetKind = {
   timestamp: 2,
   /** The first record with the highest timestamp. */
   maxTimestamp: 3,
+  /**
+   * An offset below which the broker stored every record before the given time, whatever the
+   * records' timestamps are. Older brokers return INVALID_REQUEST.
+   */
+  appendTime: 4,
 } as const;
 
 /** Lists the lookups. */
@@ -67,9 +72,9 @@ export interface ListOffsetsItem {
   partition: number;
   /** The leader epoch that the client knows, or -1 if unknown. */
   leaderEpoch: number;
-  /** 0 earliest, 1 latest, 2 timestamp, 3 max timestamp. */
+  /** 0 earliest, 1 latest, 2 timestamp, 3 max timestamp, 4 append time. */
   kind: number;
-  /** Unix milliseconds. Used only if kind is 2. */
+  /** Unix milliseconds. Used only if kind is 2 or 4. */
   timestampMs: bigint;
 }
 

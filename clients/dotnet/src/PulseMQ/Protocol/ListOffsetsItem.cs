@@ -16,10 +16,10 @@ public sealed record ListOffsetsItem : IStructure<ListOffsetsItem>
     /// <summary>The leader epoch that the client knows, or -1 if unknown.</summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>0 earliest, 1 latest, 2 timestamp, 3 max timestamp.</summary>
+    /// <summary>0 earliest, 1 latest, 2 timestamp, 3 max timestamp, 4 append time.</summary>
     public required OffsetKind Kind { get; init; }
 
-    /// <summary>Unix milliseconds. Used only if kind is 2.</summary>
+    /// <summary>Unix milliseconds. Used only if kind is 2 or 4.</summary>
     public required long TimestampMs { get; init; }
 
     /// <inheritdoc/>

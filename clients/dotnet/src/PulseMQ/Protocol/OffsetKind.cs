@@ -21,4 +21,10 @@ public enum OffsetKind : byte
 
     /// <summary>The first record with the highest timestamp.</summary>
     MaxTimestamp = 3,
+
+    /// <summary>
+    /// An offset below which the broker stored every record before the given time, whatever the
+    /// records' timestamps are. Older brokers return INVALID_REQUEST.
+    /// </summary>
+    AppendTime = 4,
 }

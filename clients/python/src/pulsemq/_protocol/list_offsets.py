@@ -18,12 +18,15 @@ class OffsetKind:
     TIMESTAMP: The first record at or after the given timestamp, even in the middle of a
         batch.
     MAX_TIMESTAMP: The first record with the highest timestamp.
+    APPEND_TIME: An offset below which the broker stored every record before the given
+        time, whatever the records' timestamps are. Older brokers return INVALID_REQUEST.
     """
 
     EARLIEST = 0
     LATEST = 1
     TIMESTAMP = 2
     MAX_TIMESTAMP = 3
+    APPEND_TIME = 4
 
 
 class ListOffsetsRequest(Message):
@@ -96,8 +99,8 @@ class ListOffsetsItem(Structure):
     topic_id: The topic ID from METADATA.
     partition: The partition number.
     leader_epoch: The leader epoch that the client knows, or -1 if unknown.
-    kind: 0 earliest, 1 latest, 2 timestamp, 3 max timestamp.
-    timestamp_ms: Unix milliseconds. Used only if kind is 2.
+    kind: 0 earliest, 1 latest, 2 timestamp, 3 max timestamp, 4 append time.
+    timestamp_ms: Unix milliseconds. Used only if kind is 2 or 4.
     """
 
     __slots__ = (

@@ -20,6 +20,9 @@ impl OffsetKind {
     pub const TIMESTAMP: Self = Self(2);
     /// The first record with the highest timestamp.
     pub const MAX_TIMESTAMP: Self = Self(3);
+    /// An offset below which the broker stored every record before the given time, whatever the
+    /// records' timestamps are. Older brokers return INVALID_REQUEST.
+    pub const APPEND_TIME: Self = Self(4);
 }
 
 /// Lists the lookups.
@@ -91,9 +94,9 @@ pub struct ListOffsetsItem {
     pub partition: u32,
     /// The leader epoch that the client knows, or -1 if unknown.
     pub leader_epoch: i32,
-    /// 0 earliest, 1 latest, 2 timestamp, 3 max timestamp.
+    /// 0 earliest, 1 latest, 2 timestamp, 3 max timestamp, 4 append time.
     pub kind: OffsetKind,
-    /// Unix milliseconds. Used only if kind is 2.
+    /// Unix milliseconds. Used only if kind is 2 or 4.
     pub timestamp_ms: i64,
 }
 

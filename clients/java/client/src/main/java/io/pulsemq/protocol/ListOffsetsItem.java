@@ -11,8 +11,8 @@ import java.util.UUID;
  * @param topicId The topic ID from METADATA.
  * @param partition The partition number.
  * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown.
- * @param kind 0 earliest, 1 latest, 2 timestamp, 3 max timestamp.
- * @param timestampMs Unix milliseconds. Used only if kind is 2.
+ * @param kind 0 earliest, 1 latest, 2 timestamp, 3 max timestamp, 4 append time.
+ * @param timestampMs Unix milliseconds. Used only if kind is 2 or 4.
  */
 public record ListOffsetsItem(
     UUID topicId,

@@ -19,4 +19,10 @@ public final class OffsetKind {
 
   /** The first record with the highest timestamp. */
   public static final int MAX_TIMESTAMP = 3;
+
+  /**
+   * An offset below which the broker stored every record before the given time, whatever the
+   * records' timestamps are. Older brokers return INVALID_REQUEST.
+   */
+  public static final int APPEND_TIME = 4;
 }
