@@ -153,6 +153,10 @@ func (a *application) observeMessages(found observed) {
 	committed, seen := a.agreedOffsets(a.consumerGroup(), a.name), map[*message]int{}
 	a.awaitVisible()
 	for _, r := range a.read(a.name) {
+		if a.replacesExpired(&r) {
+			delete(found, "key "+string(r.Key))
+			continue
+		}
 		m := a.identify(r.Key, r.Value, r.Headers)
 		if a.compacts {
 			found["key "+m.key] = []string{m.tableValue()}
@@ -175,6 +179,14 @@ func (a *application) observeMessages(found observed) {
 			fail("partial transaction", "only a part of the transaction of %s was recovered", messages[0].name())
 		}
 	}
+}
+
+// replacesExpired reports whether a record is the tombstone that a compacted topic returns for an expired message.
+// A backup or a mirror stores that tombstone.
+func (a *application) replacesExpired(r *pulsemq.Record) bool {
+	return a.compacts && r.Value == nil && len(r.Headers) == 0 && slices.ContainsFunc(a.messages, func(m *message) bool {
+		return m.key == string(r.Key) && m.expires != 0 && m.expires < time.Now().UnixMilli()
+	})
 }
 
 // topicTTL is the TTL of the feature topic-ttl.

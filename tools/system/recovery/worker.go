@@ -39,8 +39,11 @@ func (a *application) serve(g *group, expectsMore func() bool, handle func(*puls
 		ctx, cancel := context.WithTimeout(a.ctx, wait)
 		delivery, err := worker.Poll(ctx)
 		if cancel(); !errors.Is(err, context.DeadlineExceeded) {
-			check(err)
-			handle(delivery, a.job(g, a.identify(delivery.Key, delivery.Value, delivery.Headers)))
+			if check(err); a.replacesExpired(&delivery.Record) {
+				delivery.Ack()
+			} else {
+				handle(delivery, a.job(g, a.identify(delivery.Key, delivery.Value, delivery.Headers)))
+			}
 			wait, idleReports, last = waitMin, 0, time.Now()
 			continue
 		}
