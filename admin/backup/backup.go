@@ -191,11 +191,17 @@ func (j *Job) copyTopics(ctx context.Context, m *Manifest, s *snapshot) ([]Summa
 			j.skipped = append(j.skipped, skippedTopic{name, pulsemq.ErrUnknownTopic.Errorf("it was deleted during the backup")})
 		}
 	}
-	m.Incomplete = m.Incomplete && len(j.skipped) > 0
+	leavesSalvaged := m.Incomplete && len(j.Topics) > 0 &&
+		slices.ContainsFunc(m.Topics, func(t *Topic) bool { return !slices.Contains(j.Topics, t.Name) })
+	m.Incomplete = m.Incomplete && len(j.skipped) > 0 || leavesSalvaged
 	if err := m.commit(j.Dir, s.queues, copies...); err != nil {
 		return nil, err
 	}
 	j.removeUnused(m)
+	if leavesSalvaged {
+		return summaries, errors.Join(j.skippedError(),
+			errors.New("the backup is still incomplete, because it has other topics from a run that failed; back up those too, or use a new directory"))
+	}
 	return summaries, j.skippedError()
 }
 

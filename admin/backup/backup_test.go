@@ -443,12 +443,12 @@ func TestRestoreReportsAGroupWhoseNextMessagesItLacks(t *testing.T) {
 	destination := startBroker(t)
 	done, err := destination.job(dir).Restore(destination.ctx)
 	must(t, err)
-	const want = `group "before" has yet to read 2 offsets in partition 0 that the backup doesn't have; ` +
-		`group "between" has yet to read 1 offset in partition 0 that the backup doesn't have`
+	const want = `group "before" skips 2 offsets in partition 0 that the backup doesn't have; ` +
+		`group "between" skips 1 offset in partition 0 that the backup doesn't have`
 	if done[0].Warning != want {
 		t.Errorf("got the warning %q, want %q", done[0].Warning, want)
 	}
-	for group, want := range map[string]int64{"before": 1, "current": 3, "between": 5} {
+	for group, want := range map[string]int64{"before": 3, "current": 3, "between": 5} {
 		if offsets, err := destination.GroupOffsets(destination.ctx, group); err != nil || offsets[0].Committed != want {
 			t.Errorf("group %s has %+v (%v), want offset %d", group, offsets, err, want)
 		}

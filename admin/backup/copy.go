@@ -125,7 +125,7 @@ func (j *Job) copyPartition(ctx context.Context, t *Topic, p *pulsemq.PartitionD
 		err = fmt.Errorf("the log ends at offset %d, but the backup already reaches offset %d; use a new directory", c.to, c.from)
 	default:
 		if w.Records == 0 {
-			c.lose(0, c.from)
+			c.lose(0, min(c.from, p.LogStartOffset))
 		}
 		if c.lose(c.from, p.LogStartOffset); c.from < c.to {
 			err = j.copyRecords(ctx, c, t.Name, p.Number, max(c.from, p.LogStartOffset))

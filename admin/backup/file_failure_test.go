@@ -221,6 +221,10 @@ func TestAnIncompleteBackupRestoresOnlyNamedTopics(t *testing.T) {
 	if _, err := s.job(dir).Backup(s.ctx); err == nil {
 		t.Fatal("want the backup to fail")
 	}
+	s.create("other")
+	if _, err := s.job(dir, "other").Backup(s.ctx); err == nil {
+		t.Fatal("want a run for another topic to leave the backup incomplete")
+	}
 	if _, err := d.job(dir).Restore(d.ctx); err == nil || !strings.Contains(err.Error(), "salvage: events") {
 		t.Fatalf("got %v, want an error that names the topic to salvage", err)
 	}

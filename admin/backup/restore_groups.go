@@ -22,17 +22,15 @@ func (p *restoredPartition) fitGroups() {
 			continue
 		}
 		if next := p.Lost.skip(offset); next > offset {
-			p.topic.warn("group %q has yet to read %s in partition %d that the backup doesn't have", g.Name,
+			p.topic.warn("group %q skips %s in partition %d that the backup doesn't have", g.Name,
 				words.Counted(next-offset, "offset"), p.number)
 		}
 		if s := g.states[p.number]; s != nil {
 			p.fitJobs(s)
 			offset = s.Start()
 		}
-		if g.Queue { // a consumer group stays below the log start, so that its consumers learn what they have missed
-			offset = max(offset, p.logStart())
-		}
-		g.Committed[p.number] = min(offset, p.Next)
+		// Below the log start, a consumer's reset policy could skip the restored messages.
+		g.Committed[p.number] = min(max(offset, p.logStart()), p.Next)
 	}
 }
 

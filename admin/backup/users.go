@@ -31,6 +31,8 @@ var ErrNoUsers = errors.New("has no users")
 type usersFile struct {
 	Format int       `json:"format"`
 	Time   time.Time `json:"time"`
+	// Cluster is the ID of the cluster that the users are from. It is empty in older files.
+	Cluster string `json:"cluster,omitempty"`
 	// Principals is a DESCRIBE_ACCESS response with password verifiers and ACLs.
 	Principals []byte `json:"principals"`
 	CRC        uint32 `json:"crc32"`
@@ -67,12 +69,22 @@ func (j *Job) BackUpUsers(ctx context.Context) (UsersSummary, error) {
 	}
 	defer locked.Close()
 	encoded := (&proto.DescribeAccessResponse{Principals: principals, ACLs: all.ACLs}).AppendTo(nil)
-	file := usersFile{usersFormat, time.Now().UTC(), encoded, crc32.ChecksumIEEE(encoded)}
+	file := usersFile{usersFormat, time.Now().UTC(), j.Client.ClusterID(), encoded, crc32.ChecksumIEEE(encoded)}
 	if len(all.ACLs) > 0 {
 		file.Format = usersFormatACLs
 	}
 	_, err = replaceJSON(j.files(), j.Dir, usersName, file)
 	return UsersSummary{Time: file.Time, Principals: len(principals), Copied: len(principals), ACLs: len(all.ACLs)}, err
+}
+
+// HasOtherUsers reports whether the backup has users that are not known to be from the job's cluster.
+func (j *Job) HasOtherUsers() (bool, error) {
+	text, err := readFile(j.files(), filepath.Join(j.Dir, usersName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	var file usersFile
+	return json.Unmarshal(text, &file) != nil || file.Cluster != j.Client.ClusterID(), err
 }
 
 // VerifyUsers checks the backup's users. It needs no client.

@@ -44,6 +44,11 @@ func (s *session) backUpUsers(ctx context.Context, job *backup.Job, users usersC
 		if has, err := job.ClusterHasUsers(ctx); err != nil || !has {
 			return err
 		}
+		if other, err := job.HasOtherUsers(); err != nil {
+			return err
+		} else if other { // they may be all that is left of a lost cluster's users
+			return fmt.Errorf("the backup in %s has users that may be from another cluster; add --users to replace them, or --users=false to keep them", job.Dir)
+		}
 	}
 	done, err := job.BackUpUsers(ctx)
 	if errors.Is(err, pulsemq.ErrNotAllowed) && !users.only {
