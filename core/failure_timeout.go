@@ -6,8 +6,7 @@ import "time"
 const (
 	FailureTimeoutMin     = 100 * time.Millisecond
 	FailureTimeoutDefault = 300 * time.Millisecond
-	// FailureTimeoutMax is also the timeout of releases before 0.9.
-	FailureTimeoutMax = 1500 * time.Millisecond
+	FailureTimeoutMax     = 1500 * time.Millisecond
 )
 
 // FailureTiming derives waits from cluster.failure-timeout. No safety rule depends on them (ADR 14).
@@ -23,14 +22,6 @@ const (
 type FailureTiming struct {
 	// Timeout is the setting. Zero acts like FailureTimeoutMax.
 	Timeout time.Duration
-}
-
-// At returns the timing of a cluster at a feature level. Earlier releases have no detector.
-func (t FailureTiming) At(level Level) FailureTiming {
-	if level < LevelIntegrity {
-		return FailureTiming{}
-	}
-	return t
 }
 
 // Detects reports whether nodes can be found silent before they are down.

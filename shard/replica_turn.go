@@ -33,18 +33,11 @@ func newReplicas(m *Machine) *replicas {
 // can persist the replicas' votes.
 func (s *replicas) start() {
 	s.deposedAt = s.machine.Ports.Members.Load().Epoch()
-	s.readLevel()
 	for _, r := range sortedByID(s.byID) {
 		r.assignLeader(r.assignment)
 	}
 	s.health.start(s.machine)
 	s.Expire()
-}
-
-func (s *replicas) readLevel() {
-	level := s.machine.Ports.Members.Load().Level()
-	s.replicator.Safeguards, s.replicator.SelfRepair = level >= core.LevelSafeguards, level >= core.LevelJobs
-	s.replicator.PipelinedCopies = level >= core.LevelOperations
 }
 
 // assign updates this shard's replica of a partition to match the metadata.
@@ -57,7 +50,6 @@ func (s *replicas) assign(at Placement) {
 	if r == nil {
 		r = s.create(at)
 	}
-	s.readLevel()
 	r.configure(at.Topic)
 	r.assignLeader(a)
 }
@@ -112,7 +104,6 @@ func (s *replicas) busy() bool { return s.replicator.Busy() || s.toAdvance.Len()
 func (s *replicas) Expire() {
 	m := s.machine
 	m.Wheel.Arm(&s.timer, s, m.Now+int64(replica.TickInterval))
-	s.readLevel()
 	wasStalled := s.replicator.Stalled()
 	s.replicator.Tick(m.Now)
 	if s.replicator.Stalled() && !wasStalled && !m.Store.WaitsForSpace() {
@@ -121,8 +112,7 @@ func (s *replicas) Expire() {
 	s.transferCorrupt()
 	s.offerMissing()
 	s.usage.tick()
-	timing := m.Options.Cluster.Timing.At(m.Ports.Members.Load().Level())
-	if m.Now-s.tickedAt >= int64(replica.TickInterval+timing.StallMin()) {
+	if m.Now-s.tickedAt >= int64(replica.TickInterval+m.Options.Cluster.Timing.StallMin()) {
 		s.reconfirmLeaders()
 	}
 	s.tickedAt = m.Now

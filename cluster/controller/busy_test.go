@@ -28,7 +28,7 @@ func TestOnlyABusyLeaderGetsMoreTimeToStartItsEpochs(t *testing.T) {
 		partitions := w.topic("orders", 12, 3).Partitions
 		p, now := partitions[0], int64(0)
 		w.apply(&cluster.NodeStart{Node: p.Leader, DirectoryID: [16]byte{byte(p.Leader)}, Start: 2,
-			Level: core.LevelCluster, Shards: shards})
+			Level: core.LevelFloor, Shards: shards})
 		var due []int64 // the leader's responses
 		position := []Report{{Kind: ReportPosition, Partition: p.ID}}
 		for ; now < 2*busyChecksMax*int64(activationTimeout); now += stepTime {

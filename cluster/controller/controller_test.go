@@ -406,7 +406,7 @@ func TestMembersOfTheMetadataGroup(t *testing.T) {
 		}
 	}
 	for nodes, want := range []string{"[1] []", "[1] [2]", "[1 2 3] []", "[1 2 3] [4]",
-		"[1 2 3] [4 5]", "[1 2 3] [4 5 6]", "[1 2 3 4 5] [6 7]"} {
+		"[1 2 3 4 5] []", "[1 2 3 4 5] [6]", "[1 2 3 4 5] [6 7]"} {
 		if nodes > 0 {
 			w.join()
 		}

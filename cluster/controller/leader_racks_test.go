@@ -15,10 +15,9 @@ const healthySteps = int(int64(healthyAfter) / stepTime)
 func newRackedWorld(t *testing.T, racks, preferred string, partitions uint32) *world {
 	w := newWorld(t, 1, len(racks))
 	for i, n := range w.m.Nodes() {
-		w.apply(&cluster.NodeStart{Node: n.ID, DirectoryID: n.DirectoryID, Start: 2, Level: core.LevelHandover, Shards: 1,
+		w.apply(&cluster.NodeStart{Node: n.ID, DirectoryID: n.DirectoryID, Start: 2, Level: core.LevelFloor, Shards: 1,
 			Rack: racks[i : i+1]})
 	}
-	w.apply(&cluster.FeatureFinalize{Level: core.LevelHandover})
 	w.apply(cluster.PlanDefaults(w.m.Defaults()))
 	w.apply(&cluster.LeaderRacksSet{Racks: preferred})
 	w.topic("orders", partitions, 3)

@@ -9,10 +9,6 @@ import (
 
 func TestThePreferredLeaderTakesOver(t *testing.T) {
 	w := steady(t, 3)
-	for i := range w.m.Nodes() {
-		w.m.Nodes()[i].Level = core.LevelRecovery
-	}
-	w.apply(&cluster.FeatureFinalize{Level: core.LevelRecovery})
 	id := w.apply(&cluster.TopicCreate{Topic: core.TopicID{99}, Name: "pinned", Partitions: 1, Replicas: 3,
 		Placement: cluster.Placement{{Leader: 2, Voters: []core.NodeID{1, 2, 3}, Pin: []core.NodeID{2, 1, 3}}},
 	}).Topic.Partitions[0].ID

@@ -109,9 +109,9 @@ func (c *Controller) submitPlanning() {
 	}
 }
 
-// reporting reports whether a node is alive and has reported its usage, if the cluster has such reports.
+// reporting reports whether a node is alive and has reported its usage.
 func (c *Controller) reporting(id core.NodeID, now int64, m *cluster.Metadata) bool {
-	return c.alive(id, now) && (m.FeatureLevel() < core.LevelOperations || len(m.Nodes()) == 1 || c.Usage.Covers(m.Node(id)))
+	return c.alive(id, now) && (len(m.Nodes()) == 1 || c.Usage.Covers(m.Node(id)))
 }
 
 // Run plans the moves. Leaders move in three cases:

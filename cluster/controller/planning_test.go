@@ -32,16 +32,13 @@ func (w *world) runSteps(steps int) {
 	}
 }
 
-// upgradeForUsage raises the cluster to the level at which nodes report their usage.
-func (w *world) upgradeForUsage() {
-	for _, n := range w.m.Nodes() {
-		w.apply(&cluster.NodeStart{Node: n.ID, DirectoryID: n.DirectoryID, Start: 2, Level: core.LevelOperations, Shards: 1})
-	}
-	w.apply(&cluster.FeatureFinalize{Level: core.LevelOperations})
-}
-
 // reportUsage makes all nodes report their replicas with the given write rates.
 func (w *world) reportUsage(rate func(core.PartitionID, *cluster.LeaderAssignment) uint32) {
+	w.holdsUsage = true
+	w.setUsage(rate)
+}
+
+func (w *world) setUsage(rate func(core.PartitionID, *cluster.LeaderAssignment) uint32) {
 	w.c.Usage = cluster.Usage{}
 	for _, n := range w.m.Nodes() {
 		s := &cluster.ShardUsage{DirectoryID: n.DirectoryID}
@@ -114,7 +111,7 @@ func TestBalancingWaitsForReportsAndEndsAlthoughTrafficShifts(t *testing.T) {
 	w.topic("t", 24, 2)
 	w.until(50, "the partitions are served", w.served)
 	w.join()
-	w.upgradeForUsage()
+	w.holdsUsage, w.c.Usage = true, nil
 	if w.runSteps(50); w.m.Node(4).Replicas > 0 || !w.m.Balancing() {
 		t.Fatal("balancing did not wait for the reports")
 	}
@@ -135,7 +132,6 @@ func TestBalancingWaitsForReportsAndEndsAlthoughTrafficShifts(t *testing.T) {
 
 func TestANodeInMaintenanceLeadsOnlyAsALastResort(t *testing.T) {
 	w := newWorld(t, 1, 3)
-	w.upgradeForUsage()
 	w.topic("t", 9, 3)
 	w.until(50, "the partitions are served", w.served)
 	w.apply(&cluster.NodeMaintenance{Node: 1, On: true})
@@ -158,7 +154,6 @@ func TestADrainedNodeTakesOverOnlyAsALastResort(t *testing.T) {
 		"slow":           func(w *world, id core.NodeID) { w.c.Demoted = append(w.c.Demoted, id) },
 	} {
 		w := newWorld(t, 1, 3)
-		w.upgradeForUsage()
 		w.topic("t", 12, 3)
 		w.until(50, "the partitions are served", w.served)
 		w.apply(&cluster.NodeDrain{Node: 1, Drain: true})
@@ -188,7 +183,6 @@ func BenchmarkJoin(b *testing.B) {
 	}
 	w.until(50, "the partitions are served", w.served)
 	w.join()
-	w.upgradeForUsage()
 	w.reportUsage(func(id core.PartitionID, _ *cluster.LeaderAssignment) uint32 { return 1e6 / uint32(1+id%97) })
 	w.c.Workers = workers
 	w.step()

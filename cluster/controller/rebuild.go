@@ -33,7 +33,7 @@ func (c *Controller) findLost(now int64, m *cluster.Metadata, o *Actions) {
 		case downFor(next):
 			downtime = next
 		}
-		if downtime != n.Downtime && m.FeatureLevel() >= core.LevelJobs {
+		if downtime != n.Downtime {
 			o.Commands = append(o.Commands, &cluster.NodeDowntime{Node: n.ID, Downtime: downtime})
 		}
 	}

@@ -60,10 +60,6 @@ func TestANewControllerContinuesTheRebuildTimeout(t *testing.T) {
 
 func TestTheMetadataRemembersADowntimeAndARebuild(t *testing.T) {
 	w := steady(t, 4)
-	for _, n := range w.m.Nodes() {
-		w.apply(&cluster.NodeStart{Node: n.ID, DirectoryID: n.DirectoryID, Start: n.Start + 1, Level: core.LevelJobs})
-	}
-	w.apply(&cluster.FeatureFinalize{Level: core.LevelJobs})
 	had := w.m.Node(4).Replicas
 	restartAndRun := func(steps int) {
 		if err := w.m.Restore(w.m.AppendSnapshot(nil)); err != nil {

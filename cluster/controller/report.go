@@ -40,11 +40,10 @@ const (
 )
 
 // ReportReachesBucket offers to become the controller, because the upload of the metadata is overdue and this node
-// has just reached the bucket. It is the only item in its message, and is sent from core.LevelIntegrity on.
+// has just reached the bucket. It is the only item in its message.
 const ReportReachesBucket ReportKind = 20
 
-// Notes between a node on a copied data directory and the controller. Each is the only item in its message, and is
-// sent from core.LevelIntegrity on.
+// Notes between a node on a copied data directory and the controller. Each is the only item in its message.
 const (
 	// ReportIsCopy asks the controller to accept the copy in place of its original.
 	ReportIsCopy ReportKind = 21 + iota
@@ -60,7 +59,7 @@ const (
 	// ReportTransfer asks the leader of Epoch to transfer leadership to Node.
 	ReportTransfer
 	// ReportProposed tells a node that it is about to be assigned to Epoch, so that it holds the requests
-	// of redirected clients. It grants nothing, and is sent from core.LevelRecovery on.
+	// of redirected clients. It grants nothing.
 	ReportProposed
 )
 

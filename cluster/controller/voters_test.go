@@ -14,11 +14,10 @@ func TestFiveNodesGetFiveVoters(t *testing.T) {
 		for i, rack := range racks {
 			n := w.m.Node(core.NodeID(i + 1))
 			w.apply(&cluster.NodeStart{Node: n.ID, DirectoryID: n.DirectoryID, Start: n.Start + 1,
-				Level: core.LevelSafeguards, Rack: rack})
+				Level: core.LevelFloor, Rack: rack})
 		}
 	}
 	start("a", "a", "b", "b", "c")
-	w.apply(&cluster.FeatureFinalize{Level: core.LevelSafeguards})
 	if w.step(); len(w.voters) != 5 {
 		t.Errorf("the voters are %v, want all five nodes", w.voters)
 	}
@@ -30,7 +29,7 @@ func TestFiveNodesGetFiveVoters(t *testing.T) {
 
 func TestBootstrapNodeKeepsItsVoteUntilItHasRegistered(t *testing.T) {
 	w := newWorld(t, 1, 0)
-	w.apply(&cluster.NodeStart{Node: 2, DirectoryID: [16]byte{2}, Start: 1, Level: core.LevelCluster})
+	w.apply(&cluster.NodeStart{Node: 2, DirectoryID: [16]byte{2}, Start: 1, Level: core.LevelFloor})
 	w.c.Heartbeat(NodeStatus{Node: 2, Heard: []core.NodeID{1}}, w.now)
 	if vote, _ := w.c.Members(w.now, w.m, w.voters, nil); !slices.Equal(vote, []core.NodeID{1}) {
 		t.Errorf("the voters are %v, want node 1", vote)

@@ -25,14 +25,15 @@ type world struct {
 	nodes []*member // indexed by node ID, starting at 1
 	cut   map[[2]core.NodeID]bool
 
-	late      []func() // delivered to the controller in the next step
-	commands  []cluster.Command
-	needless  int // leader assignments that replaced a healthy leader
-	copiesTop int
-	replaces  int // commands that register a new data directory
-	voters    []core.NodeID
-	learners  []core.NodeID // of the metadata group
-	stuck     bool          // the metadata group cannot change its members
+	late       []func() // delivered to the controller in the next step
+	commands   []cluster.Command
+	needless   int // leader assignments that replaced a healthy leader
+	copiesTop  int
+	replaces   int // commands that register a new data directory
+	voters     []core.NodeID
+	learners   []core.NodeID // of the metadata group
+	stuck      bool          // the metadata group cannot change its members
+	holdsUsage bool          // the test reports the usage itself
 }
 
 type member struct {
@@ -49,7 +50,7 @@ func newWorld(t testing.TB, seed uint64, nodes int) *world {
 		nodes: []*member{nil}}
 	config := core.DefaultConfig(core.Machine{CPUs: 1, MemoryBytes: core.GiB})
 	w.m = cluster.NewMetadata(cluster.Options{Defaults: config.TopicDefaults()})
-	w.apply(&cluster.FeatureFinalize{Level: core.LevelCluster})
+	w.apply(&cluster.FeatureFinalize{Level: core.LevelFloor})
 	for range nodes {
 		w.join()
 	}
@@ -63,7 +64,7 @@ func (w *world) join() *member {
 		asked: map[core.PartitionID]bool{}}
 	w.nodes = append(w.nodes, n)
 	w.apply(&cluster.NodeStart{Node: n.id, DirectoryID: [16]byte{byte(n.id)}, Start: 1,
-		Level: core.LevelCluster})
+		Level: core.LevelFloor, Shards: 1})
 	return n
 }
 
@@ -136,6 +137,9 @@ func (w *world) step() {
 			}
 			w.c.Heartbeat(r, w.now)
 		}
+	}
+	if !w.holdsUsage {
+		w.setUsage(func(core.PartitionID, *cluster.LeaderAssignment) uint32 { return 0 })
 	}
 	copies := map[core.NodeID]int{}
 	w.m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {

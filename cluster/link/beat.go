@@ -47,10 +47,10 @@ func (beat *Beat) decode(head []byte) error {
 	return nil
 }
 
-// SendBeat sends a beat, unless the peer's release does not know the frame. It also sends none while
-// earlier output is waiting for the socket, because that output is just as good a sign of life.
+// SendBeat sends a beat, unless earlier output is waiting for the socket. That output is just as good a
+// sign of life.
 func (s *Session) SendBeat(beat *Beat) {
-	if s.state == stateOpen && s.peer.Levels.Newest >= core.LevelIntegrity && s.conn.Buffered() == 0 {
+	if s.state == stateOpen && s.conn.Buffered() == 0 {
 		s.out = AppendBeat(s.out, beat)
 		s.Flush()
 	}

@@ -36,10 +36,9 @@
 //	5 ACK      bytes released u64 | sequences, u64 each
 //	6 MESSAGE  from shard u16 | to shard u16 | kind u16 | checksum of the body u32 | body
 //	7 RELEASE  to shard u16 | bytes released u64
-//	8 TIME     wall clock i64 | agreed time i64; only to nodes that read core.LevelSafeguards
-//	9 BEAT     failure timeout in ms u32 | sent at i64 | echo i64 | silent nodes, u32 each;
-//	           from core.LevelIntegrity on
-//	10 PROBE   9 KiB of zeros, which the accepting node sends back; from core.LevelIntegrity on
+//	8 TIME     wall clock i64 | agreed time i64
+//	9 BEAT     failure timeout in ms u32 | sent at i64 | echo i64 | silent nodes, u32 each
+//	10 PROBE   9 KiB of zeros, which the accepting node sends back
 //
 // The connecting node sends HELLO first, and the other node responds with its own HELLO. Either
 // node can end the connection with REFUSE. HELLO establishes the node IDs, start numbers and

@@ -1,10 +1,6 @@
 package link
 
-import (
-	"time"
-
-	"github.com/pulsemq/pulsemq/core"
-)
+import "time"
 
 // probeBytes is more than a jumbo frame holds, so a PROBE needs a packet of the largest size.
 const probeBytes = 9 << 10
@@ -26,7 +22,7 @@ func AppendProbe(b []byte) []byte {
 // Probe makes the next Flush send a PROBE on a dialed connection, at most once per IdleTimeout. The peer sends it
 // back. If the path drops large packets in either direction, the connection hangs and times out.
 func (s *Session) Probe() {
-	if s.dialed && s.state == stateOpen && s.knowsProbes() && !s.probe.pending && s.probe.wait == 0 {
+	if s.dialed && s.state == stateOpen && !s.probe.pending && s.probe.wait == 0 {
 		s.probe.pending, s.probe.wait = true, IdleTimeout
 		s.out = AppendProbe(s.out)
 	}
@@ -41,8 +37,6 @@ func (s *Session) Doubt() {
 
 // Works reports whether the connection is open and not in doubt.
 func (s *Session) Works() bool { return s.state == stateOpen && !s.probe.doubted }
-
-func (s *Session) knowsProbes() bool { return s.peer.Levels.Newest >= core.LevelIntegrity }
 
 func (s *Session) handleProbe() {
 	if s.dialed {

@@ -26,9 +26,6 @@ const (
 	// saturated link doesn't cause one.
 	IdleTimeout = 3 * idlePingTicks * PingInterval
 
-	// oldIdleTimeout applies instead if the peer's release is older than core.LevelIntegrity.
-	oldIdleTimeout = idlePingTicks * HeartbeatTimeout
-
 	// tickLateMax caps how much one late tick adds to a peer's measured silence. If this process
 	// was paused, it therefore has time to read pending data before its peers time out.
 	tickLateMax = HeartbeatTimeout / 5
@@ -341,13 +338,10 @@ func (s *Session) Tick(now int64) {
 
 // timeout returns how long the connection may be silent.
 func (s *Session) timeout() time.Duration {
-	switch {
-	case s.state != stateOpen || s.IsHeartbeat():
+	if s.state != stateOpen || s.IsHeartbeat() {
 		return HeartbeatTimeout
-	case s.knowsProbes():
-		return IdleTimeout
 	}
-	return oldIdleTimeout
+	return IdleTimeout
 }
 
 // expects returns an error if a frame of this kind is not allowed now. Only REFUSE may precede

@@ -546,10 +546,8 @@ func TestPingsAndSilence(t *testing.T) {
 		silentFor time.Duration
 	}{
 		{"pulse", control, 50, HeartbeatTimeout},
-		{"a shard's", nil, 10, idlePingTicks * HeartbeatTimeout},
-		{"a shard's, from 0.9 on", withProbes, 10, IdleTimeout},
-		{"the higher node's", func(p *pair) { p.link, p.self[0].Hello.Node = Control, 3 }, 10,
-			idlePingTicks * HeartbeatTimeout},
+		{"a shard's", nil, 10, IdleTimeout},
+		{"the higher node's", func(p *pair) { p.link, p.self[0].Hello.Node = Control, 3 }, 10, IdleTimeout},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := newPair(c.change)

@@ -1,10 +1,6 @@
 package link
 
-import (
-	"encoding/binary"
-
-	"github.com/pulsemq/pulsemq/core"
-)
+import "encoding/binary"
 
 const timeBytes = 16
 
@@ -37,9 +33,9 @@ type Clocks interface {
 	Reported(peer *Hello, t Time)
 }
 
-// appendTime reports this node's time, unless the peer's release does not know the frame.
+// appendTime reports this node's time.
 func (s *Session) appendTime() {
-	if s.self.Clocks != nil && s.peer.Levels.Newest >= core.LevelSafeguards {
+	if s.self.Clocks != nil {
 		s.out = AppendTime(s.out, s.self.Clocks.Time())
 	}
 }

@@ -4,7 +4,7 @@ import "github.com/pulsemq/pulsemq/core"
 
 // Replicas that have lost the same record stay corrupt, so none of them is a healthy source for the others. Their
 // leader therefore compares their lost offsets. The followers take the records that only the leader has, and one that
-// then lacks less takes over. It needs core.LevelIntegrity.
+// then lacks less takes over.
 
 // CompareLosses asks the corrupt voters for their lost offsets, and offers them the ones that this leader has. A
 // corrupt leader calls it periodically.

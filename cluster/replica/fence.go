@@ -29,7 +29,7 @@ func (r *Replicator) reportPosition(c *peer, p *partition, flags uint8) {
 	if p.Suspect {
 		a.flags |= responseSuspect
 	}
-	if p.restarted && r.Safeguards {
+	if p.restarted {
 		a.flags |= responseRestarted
 	}
 	a.describeLog(p.log)

@@ -32,7 +32,7 @@ const recreateInterval = int64(30 * time.Second)
 // ErrFollowersFull is the core.ErrDiskFull of a leader whose own disk may have room.
 var ErrFollowersFull = fmt.Errorf("too few replicas have free disk space: %w", core.ErrDiskFull)
 
-func (r *Replicator) diskFull() bool { return r.Safeguards && r.store != nil && r.store.Full() }
+func (r *Replicator) diskFull() bool { return r.store != nil && r.store.Full() }
 
 // announceFull tells every shard of the other nodes that this shard's disk is full.
 func (r *Replicator) announceFull() {

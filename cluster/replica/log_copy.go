@@ -159,13 +159,9 @@ func (r *Replicator) requestPiece(f *logCopy) {
 		// pauses until its last entry commits, and the commit may need this ack.
 		_, w.acked = p.Ack(p.log)
 	}
-	if r.PipelinedCopies {
-		// The copies share the window, and the oldest ones get the remainder.
-		ahead := min((copiesMax-1-slices.Index(r.copies, f))/len(r.copies), r.countCopyMemory())
-		m.add(messagePieceWindow, appendPieceWindow(m.body, pieceWindow{w, uint8(ahead)}))
-	} else {
-		m.add(messagePieceRequest, appendPieceRequest(m.body, w))
-	}
+	// The copies share the window, and the oldest ones get the remainder.
+	ahead := min((copiesMax-1-slices.Index(r.copies, f))/len(r.copies), r.countCopyMemory())
+	m.add(messagePieceWindow, appendPieceWindow(m.body, pieceWindow{w, uint8(ahead)}))
 	r.queueFlush(f.source)
 	f.requestAt = r.now + pieceTimeout
 }

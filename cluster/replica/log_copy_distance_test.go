@@ -101,18 +101,15 @@ func (l *lossyLinks) Send(to link.Address, kind link.MessageKind, body []byte) b
 	return l.Links.Send(to, kind, body)
 }
 
-// Below core.LevelOperations, the follower may be of a release that discards pieces that come early.
 func TestCopyContinuesAfterALostPiece(t *testing.T) {
-	for pipelined, want := range map[bool]int{false: 2, true: 1 + copiesMax} {
-		s := newLongLog(t, 70, true)
-		links := &lossyLinks{Links: s.links[0], drop: 2}
-		s.replicators[0].ports.Links, s.replicators[1].PipelinedCopies = links, pipelined
-		s.planLearner()
-		if s.pass(pieceTimeout / 2); links.pieces != want {
-			t.Errorf("pipelined %v: the leader has sent %d pieces before the retry, want %d", pipelined, links.pieces, want)
-		}
-		s.until("the copy", s.same)
+	s := newLongLog(t, 70, true)
+	links := &lossyLinks{Links: s.links[0], drop: 2}
+	s.replicators[0].ports.Links = links
+	s.planLearner()
+	if s.pass(pieceTimeout / 2); links.pieces != 1+copiesMax {
+		t.Errorf("the leader has sent %d pieces before the retry, want %d", links.pieces, 1+copiesMax)
 	}
+	s.until("the copy", s.same)
 }
 
 func TestCopySendsNothingAheadIfEitherSideLacksMemory(t *testing.T) {

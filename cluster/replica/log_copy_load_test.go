@@ -14,7 +14,6 @@ func (s *stored) outpace() (longestPause int64) {
 	s.t.Helper()
 	leader, learner := s.nodes[0], s.nodes[1]
 	const entryBytes, entriesPerTurn = 1 << 10, 3
-	leader.replicator.SelfRepair = true
 	unlimited := leader.replicator.Limits.CopyRate
 	writer, entry := leader.Replica(), make([]byte, entryBytes)
 	leader.replicator.Limits.CopyRate, leader.replicator.copyBudget = 100*entryBytes, 0
@@ -62,7 +61,6 @@ func TestRepairFinishesWhileProducersAreFaster(t *testing.T) {
 func TestRepairDoesNotExtendItsPauseWhileCommitsNeedTheReplica(t *testing.T) {
 	s := newStoredWith(t, Voters{1, 2}, 64<<20)
 	leader, follower := s.nodes[0], s.nodes[1]
-	leader.replicator.SelfRepair = true
 	s.produce(2)
 	s.hurt(follower, 0)
 	writer, pausedUntil := leader.Replica(), int64(0)

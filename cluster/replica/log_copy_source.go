@@ -155,8 +155,8 @@ func (r *Replicator) readPiece(s *copySource, charged int) {
 			}
 			return
 		}
-		piece.StateLost = r.SelfRepair && !l.removed && l.mayRegainState()
-		piece.KeepPausing = r.SelfRepair && s.unneeded && s.round.Pinned()
+		piece.StateLost = !l.removed && l.mayRegainState()
+		piece.KeepPausing = s.unneeded && s.round.Pinned()
 		r.refund(charged, len(piece.Frames))
 		r.send(c, messagePiece, piece.Append(appendPieceRequest(c.outbox.body, w)))
 		if current && len(piece.Frames) > 0 && piece.State == nil {

@@ -113,7 +113,6 @@ func newStoredWith(t *testing.T, voters Voters, segmentBytes int64) *stored {
 		links := &directLinks{direct: &s.direct, self: id}
 		r := NewReplicator(id, Ports{Links: links, Slabs: core.HeapSlabs{},
 			Owner: directOwner{&s.direct, id}})
-		r.Safeguards, r.PipelinedCopies = true, true
 		r.Tick(s.now)
 		r.Connected(3-id, 1)
 		n.Replicated = NewReplicated(n)

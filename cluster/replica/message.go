@@ -48,29 +48,27 @@ const (
 	messageIntact
 	// messageDiskFull says that a shard's disk is full: partition u64, epoch u32, term u32 (0), and
 	// the index u64 of the entry that does not fit. With partition 0, the message is a general
-	// notice, and has the shard's DeliveryRoom instead of an index. Releases before 0.4 send 0 there
-	// and ignore it. The message is sent only from core.LevelSafeguards on.
+	// notice, and has the shard's DeliveryRoom instead of an index.
 	messageDiskFull
 	// messageLogStart is the leader's response: partition u64, epoch u32, commit index u64, log
 	// start u64.
 	messageLogStart
 	// messageRemoteEnd follows messageLogStart if the leader offloads. It has the same fields, with the
-	// remote end as the offset. No log offloads below core.LevelTiering.
+	// remote end as the offset.
 	messageRemoteEnd
 	// messageUnopened says that a replica could not be opened. It has the fields of the
-	// messagePromiseRequest that it responds to, and is sent only from core.LevelJobs on.
+	// messagePromiseRequest that it responds to.
 	messageUnopened
 	// messageReplace responds that the leader has all committed entries, so the replica may start over.
 	// It has the same fields.
 	messageReplace
 	// messagePieceWindow is a messagePieceRequest that also lets the leader send the following pieces. It
-	// has the same fields, then the number of those pieces as a u8. It needs core.LevelOperations.
+	// has the same fields, then the number of those pieces as a u8.
 	messagePieceWindow
 	// messageShard tells a leader which of the sender's node's shards has a replica: partition u64, shard u16.
-	// It is sent only from core.LevelProgress on.
 	messageShard
 	// messageLossRequest asks a follower which offsets it has lost. It has the fields of
-	// messagePromiseRequest, and is sent only from core.LevelIntegrity on.
+	// messagePromiseRequest.
 	messageLossRequest
 	// messageLosses is the response: the same fields, count u32, and count ranges: first offset u64, next
 	// offset u64.
@@ -151,7 +149,7 @@ const (
 	responseRetry
 	// responsePromised: the epoch is durably promised to the requester.
 	responsePromised
-	// responseRestarted: the replica has not caught up since startup. It needs core.LevelSafeguards.
+	// responseRestarted: the replica has not caught up since startup.
 	responseRestarted
 
 	responseFlags = responseSuspect | responseFenced | responseRetry | responsePromised | responseRestarted

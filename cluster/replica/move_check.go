@@ -9,7 +9,7 @@ import (
 )
 
 // A follower that is in sync has the leader's last entry, but its log may have gaps. Before a move deletes a
-// replica, the leader therefore asks each follower which offsets it has lost. It needs core.LevelIntegrity.
+// replica, the leader therefore asks each follower which offsets it has lost.
 
 // lossRequestInterval is how often a leader repeats the request. A response is valid for CorruptionReportDelay.
 const lossRequestInterval = int64(ticksPerCheck * TickInterval)

@@ -16,7 +16,7 @@ func (r *Replicator) AwaitReplacement(id core.PartitionID, replace func(leader c
 
 // reportUnopened asks a leader whether a replica may start over, if it waits for that.
 func (r *Replicator) reportUnopened(c *peer, a promiseRequest) {
-	if r.SelfRepair && r.unopened[a.partition] != nil {
+	if r.unopened[a.partition] != nil {
 		r.respond(c, messageUnopened, appendPromiseRequest(c.responses.body, a))
 	}
 }

@@ -191,9 +191,9 @@ func (l *Replicated) OpenEpoch(epoch core.Term, voters *Voters) (core.Index, boo
 	// The threshold is half of the range that a forced recovery skips. The lost nodes may have led
 	// epochs that the surviving metadata does not know about, and entries from those epochs make
 	// the gap look smaller.
-	restored := l.replicator.Safeguards && epoch-l.Last().Term >= core.LeaderEpochGap/2
+	restored := epoch-l.Last().Term >= core.LeaderEpochGap/2
 	payload := format.AppendOpening(nil, voters[:voters.Count()], restored)
-	if !l.synced && l.replicator.SelfRepair {
+	if !l.synced {
 		payload = format.AppendUnsynced(payload)
 	}
 	index, err := l.store.OpenEpoch(l.log, epoch, payload)

@@ -15,12 +15,6 @@ import (
 type Replicator struct {
 	// Limits may be set before the first Tick.
 	Limits Limits
-	// Safeguards is set once the cluster has finalized core.LevelSafeguards. The owner updates it.
-	Safeguards bool
-	// SelfRepair is the same for core.LevelJobs.
-	SelfRepair bool
-	// PipelinedCopies is the same for core.LevelOperations.
-	PipelinedCopies bool
 
 	id    core.NodeID
 	ports Ports

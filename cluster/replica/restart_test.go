@@ -19,7 +19,6 @@ func (d *direct) electWithoutNode1() {
 	all := Voters{1, 2, 3}
 	d.links[0].noCredit = true
 	for _, r := range d.replicators {
-		r.Safeguards = true
 		r.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 6, Leader: 2, Voters: all, Base: all})
 	}
 	d.settle()

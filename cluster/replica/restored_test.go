@@ -24,8 +24,6 @@ func TestEpochAfterAGapBeginsWithARestoredFrame(t *testing.T) {
 	serve(3 + core.LeaderEpochGap)
 	serve(4 + core.LeaderEpochGap)
 	serve(4 + 2*core.LeaderEpochGap)
-	leader.replicator.Safeguards = false
-	serve(4 + 3*core.LeaderEpochGap)
 	want := []core.Term{3 + core.LeaderEpochGap, 4 + 2*core.LeaderEpochGap}
 	if !slices.Equal(leader.restored, want) || !slices.Equal(follower.restored, want) {
 		t.Errorf("restored frames in the epochs %v and %v, want %v", leader.restored, follower.restored, want)

@@ -77,7 +77,7 @@ func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *peer, unsynce
 // setAside sets a replica aside in an epoch, or releases it if epoch is 0. This survives a restart.
 func (r *Replicator) setAside(p *partition, epoch core.Term) {
 	p.setAsideIn, p.setAsideReported = epoch, p.setAsideReported && epoch != 0
-	if l := p.stored; l != nil && (r.Safeguards || epoch == 0) {
+	if l := p.stored; l != nil {
 		l.store.SetAside(l.log, epoch != 0)
 	}
 }

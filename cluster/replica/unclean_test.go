@@ -134,7 +134,6 @@ func TestMarkAllSuspectAppliesToASyncedReplica(t *testing.T) {
 
 func TestReplicaIsNotSetAsideForALossFromBeforeItsTopicUsedSync(t *testing.T) {
 	s, returned, leader := diverge(t, core.DurabilityBatch)
-	leader.replicator.SelfRepair = true
 	returned.SetDurability(core.DurabilitySync)
 	s.until("the opening of the epoch", leader.MayServe)
 	leader.SetDurability(core.DurabilitySync)

@@ -183,7 +183,7 @@ func (s *session) metadataResponse() *proto.MetadataResponse {
 		MetadataEpoch:    view.Epoch(),
 		ClusterID:        view.ClusterID(),
 		Brokers:          s.brokers(),
-		FailureTimeoutMs: uint32(s.reactor.settings.FailureTiming.At(view.Level()).Timeout.Milliseconds()),
+		FailureTimeoutMs: uint32(s.reactor.settings.FailureTiming.Timeout.Milliseconds()),
 	}
 }
 

@@ -38,8 +38,8 @@ func (r *Router) watchMembers() {
 
 // detects reports whether this node exchanges beats.
 func (r *Router) detects() bool {
-	timing, self := r.options.Timing, &r.Peers.Self.Hello
-	return timing.Detects() && timing.At(r.view.Level()).Detects() && r.isMember(self) && !self.Recovering
+	self := &r.Peers.Self.Hello
+	return r.options.Timing.Detects() && r.isMember(self) && !self.Recovering
 }
 
 // Beat runs the failure detector and sends the beats. Call it every core.FailureTiming.BeatInterval.

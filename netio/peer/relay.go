@@ -83,7 +83,7 @@ func (r *Router) detour(to core.NodeID) *link.Session {
 // sendRelayed sends a shard's message through a third node if it needs a detour, and reports whether it does.
 func (r *Router) sendRelayed(from core.ShardID, m *mail.Message) bool {
 	c := r.detour(m.To.Node)
-	if c == nil || !isRelayable(m.Kind) || r.view.Level() < core.LevelIntegrity {
+	if c == nil || !isRelayable(m.Kind) {
 		return false
 	}
 	e := envelope{link.Message{From: link.Address{Node: r.options.Node, Shard: from}, To: link.Address(m.To),
@@ -104,7 +104,7 @@ func (r *Router) receiveRelayed(s *link.Session, m *link.Message) bool {
 	case e.To.Node == r.options.Node:
 		return int(e.To.Shard) < len(r.shards) && r.receive(&e.Message, delivery{s, m.From.Shard, m.Cost})
 	case e.From.Node == s.Peer().Node:
-		if c := r.controlConnection(e.To.Node); c != nil && c.Peer().Levels.Newest >= core.LevelIntegrity {
+		if c := r.controlConnection(e.To.Node); c != nil {
 			c.SendMessage(0, 0, m.Kind, m.Body)
 		}
 	}

@@ -9,37 +9,28 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-type viewAtLevel struct {
-	*clusterView
-	level core.Level
-}
-
-func (v *viewAtLevel) Level() core.Level { return v.level }
-
 // withCutLink returns three nodes, of which the second and third can't connect to each other.
-func withCutLink(level core.Level, timing core.FailureTiming) *routerNet {
+func withCutLink(timing core.FailureTiming) *routerNet {
 	w := &routerNet{timing: timing}
-	w.start(1, "a", &viewAtLevel{viewOf("1", "a", "b", "c"), level})
-	w.start(2, "b", &viewAtLevel{viewOf("1", "a", "b", "nowhere"), level})
-	w.start(3, "c", &viewAtLevel{viewOf("1", "a", "nowhere", "c"), level})
+	w.start(1, "a", viewOf("1", "a", "b", "c"))
+	w.start(2, "b", viewOf("1", "a", "b", "nowhere"))
+	w.start(3, "c", viewOf("1", "a", "nowhere", "c"))
 	w.pass(2 * cutLinkTicks)
 	return w
 }
 
-func TestOnlyRPCsAreRelayedAndOnlyAtTheNewestLevel(t *testing.T) {
+func TestOnlyRPCsAreRelayed(t *testing.T) {
 	usual := core.FailureTiming{Timeout: core.FailureTimeoutDefault}
 	for name, c := range map[string]struct {
-		level   core.Level
 		timing  core.FailureTiming
 		kind    mail.MessageKind
 		arrives bool
 	}{
-		"an RPC":             {core.LevelIntegrity, usual, mail.MessageListLagging, true},
-		"without a detector": {core.LevelIntegrity, core.FailureTiming{}, mail.MessageListLagging, true},
-		"an earlier level":   {core.LevelProgress, usual, mail.MessageListLagging, false},
-		"a Raft message":     {core.LevelIntegrity, usual, mail.MessageConsensus, false},
+		"an RPC":             {usual, mail.MessageListLagging, true},
+		"without a detector": {core.FailureTiming{}, mail.MessageListLagging, true},
+		"a Raft message":     {usual, mail.MessageConsensus, false},
 	} {
-		w := withCutLink(c.level, c.timing)
+		w := withCutLink(c.timing)
 		m := mail.Message{Kind: c.kind, To: mail.Address{Node: 3}}
 		m.Body = m.AppendBody(nil)
 		w.at["b"].mail.Shards[0].Out.Push(m)
@@ -67,7 +58,7 @@ func TestInvalidEnvelopesAreDropped(t *testing.T) {
 		"a missing node":         {change: func(e *envelope) { e.To.Node = 4 }},
 		"a Raft message":         {change: func(e *envelope) { e.Kind = link.MessageKind(mail.MessageConsensus) }},
 	} {
-		w := withCutLink(core.LevelIntegrity, core.FailureTiming{})
+		w := withCutLink(core.FailureTiming{})
 		e := envelope{link.Message{From: link.Address{Node: 2}, To: link.Address{Node: 3},
 			Kind: link.MessageKind(mail.MessageListLagging), Body: make([]byte, 8)}, link.DirectoryID{2}}
 		c.change(&e)
@@ -94,7 +85,7 @@ func TestNodeThatIsDownHasNoCutLinks(t *testing.T) {
 
 // A shard would respond to such a message within its own node, at a shard number that nobody has checked.
 func TestEnvelopeFromThisNodeIsDropped(t *testing.T) {
-	w := withCutLink(core.LevelIntegrity, core.FailureTiming{})
+	w := withCutLink(core.FailureTiming{})
 	e := envelope{link.Message{From: link.Address{Node: 2, Shard: 9}, To: link.Address{Node: 2},
 		Kind: link.MessageKind(mail.MessageListLagging), Body: make([]byte, 8)}, link.DirectoryID{2}}
 	w.at["a"].controlConnection(2).SendMessage(0, 0, link.MessageKind(mail.MessageRelay), e.encode())

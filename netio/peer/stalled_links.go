@@ -86,5 +86,5 @@ func (r *Router) findStalledLinks() {
 // replicatesWith reports whether the replication links to a node are expected to work, and are probed.
 func (r *Router) replicatesWith(peer *link.Hello) bool {
 	self := &r.Peers.Self.Hello
-	return r.view.Level() >= core.LevelIntegrity && r.isMember(self) && r.isMember(peer) && !self.Recovering && !peer.Recovering
+	return r.isMember(self) && r.isMember(peer) && !self.Recovering && !peer.Recovering
 }

@@ -21,7 +21,7 @@ type adoption struct {
 func (rn *raftNode) seeksAdoption() bool {
 	state := rn.service.state
 	return rn.service.remote.copied() && state.Remote().Mode == cluster.RemoteActive &&
-		state.FeatureLevel() >= core.LevelIntegrity && rn.registered() &&
+		rn.registered() &&
 		rn.group.Status().Leader != rn.shard.Options.Rules.Node
 }
 

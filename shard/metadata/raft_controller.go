@@ -125,7 +125,7 @@ func (rn *raftNode) publishUnreachable() {
 // so it keeps its leaderships, and RPCs reach it through a third node.
 func (rn *raftNode) servesBeyondCutLink(node core.NodeID) bool {
 	members := rn.shard.Ports.Members
-	if !slices.Contains(members.Failures.CutLinks(), node) || members.Load().Level() < core.LevelIntegrity || rn.group == nil {
+	if !slices.Contains(members.Failures.CutLinks(), node) || rn.group == nil {
 		return false
 	}
 	leader := rn.group.Status().Leader
@@ -266,10 +266,8 @@ func (rn *raftNode) execute(commands controller.Actions) {
 		add(a.Leader, controller.Report{Kind: controller.ReportTransfer, Partition: y.Partition,
 			Epoch: y.Epoch.Epoch, Node: y.To, Forced: rn.isDemoted(a.Leader)})
 	}
-	if rn.service.state.FeatureLevel() >= core.LevelRecovery {
-		for _, next := range commands.Successors {
-			add(next.Leader, controller.Report{Kind: controller.ReportProposed, Partition: next.Partition, Epoch: next.Epoch})
-		}
+	for _, next := range commands.Successors {
+		add(next.Leader, controller.Report{Kind: controller.ReportProposed, Partition: next.Partition, Epoch: next.Epoch})
 	}
 	for i := range messages {
 		rn.shard.SendMessage(&messages[i])

@@ -68,7 +68,8 @@ func (rn *raftNode) distrusted() bool {
 	return until != 0 && rn.shard.Now < until && !rn.registered()
 }
 
-// generateToken adds this startup to the history. Below core.LevelSafeguards it stays in memory.
+// generateToken adds this startup to the history. It stays in memory if the metadata is below
+// core.LevelSafeguards, as it can be in a migration and before this node has joined a cluster.
 func (rn *raftNode) generateToken() {
 	random := rn.shard.Ports.TopicIDs()
 	token := core.StartToken{Start: rn.startCount, Value: max(1, binary.BigEndian.Uint64(random[:]))}
@@ -91,13 +92,10 @@ func (rn *raftNode) storeHistory() {
 		value: rn.history.Append([]byte{raftRecordVersion, recordHistory})})
 }
 
-// renewToken stores the first token once the feature level allows it, and renews the token when it
-// is due.
+// renewToken stores the first token if generateToken could not, and renews the token when it is due.
 func (rn *raftNode) renewToken() {
 	token := rn.history.Newest()
-	// Check the feature level in the published view, which shows a level only once it is durable on
-	// this node. The metadata may show it earlier.
-	if view := rn.shard.Ports.View(); view == nil || view.Level() < core.LevelSafeguards {
+	if rn.shard.Ports.View() == nil {
 		return
 	}
 	registered := rn.registeredToken()
