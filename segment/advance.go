@@ -41,6 +41,9 @@ func (s *logLists) advance(l *Log) {
 	if r.count > 0 {
 		l.unsyncedSince = r.frames[r.head].at
 	}
+	if moved {
+		s.times.storedAt = s.mono
+	}
 	if moved && l.applier != nil {
 		if l.replica != nil && l.replica.trustAt != 0 {
 			s.persistTrust(l)

@@ -110,7 +110,7 @@ func (s *Store) checkCapacity(l *Log, control bool) error {
 		s.logs.requestSync(l) // only an fsync frees room
 		s.stats.Busy++
 		return ErrStoreBusy
-	case l.dirtyHeadroom.rejects(s.needsBurst(l) && !k.burst.admits(s.environment, l), control) ||
+	case l.dirtyHeadroom.rejects(s.tails.needsBurst(l) && !k.burst.admits(s.environment, l), control) ||
 		k.headroom.rejects(k.overLimit(s.options.CacheBytes), control) ||
 		s.journal.err != nil:
 		s.stats.Busy++
@@ -122,8 +122,8 @@ func (s *Store) checkCapacity(l *Log, control bool) error {
 // needsBurst reports whether a log has reached its normal limits, so that further data must use the
 // extra buffer for write bursts (see burst). Data outside that buffer counts against the cache, and
 // must not fill the cache so far that all logs stall.
-func (s *Store) needsBurst(l *Log) bool {
-	k := &s.tails.cache
+func (s *tails) needsBurst(l *Log) bool {
+	k := &s.cache
 	return l.dirtyBytes >= logDirtyBytesMax ||
 		k.burst.total() > 0 && s.diskLagging(l) && k.budgeted() > s.options.CacheBytes/4*5
 }

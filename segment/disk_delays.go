@@ -2,7 +2,6 @@ package segment
 
 import (
 	"cmp"
-	"math"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -39,12 +38,16 @@ func (w *stopwatch) take(now int64) time.Duration {
 	return time.Duration(sum / max(1, count))
 }
 
-// diskTimes collects the next DiskDelays.
+// diskTimes collects the next DiskDelays, and the progress that diskMonitor checks.
 type diskTimes struct {
 	commits, reads, probes stopwatch
 	// segmentSync is the fastest fsync of a segment. The others may have waited for the disk scheduler.
 	segmentSync time.Duration
 	bytes       uint64 // the total at the last TakeDiskDelays
+
+	// The monotonic times at which a frame was last written or became durable, and at which a write that
+	// bypassed the journal last completed.
+	storedAt, storedDirectlyAt int64
 }
 
 func (t *diskTimes) synced(journal bool, began, now int64) {
@@ -64,34 +67,6 @@ func (s *Store) TakeDiskDelays(now int64) DiskDelays {
 	d.Read = max(d.Read, time.Duration(t.reads.latest)) // earlier, fast reads must not hide a change
 	t.segmentSync, t.reads.latest, t.bytes = 0, 0, total
 	return d
-}
-
-// WaitsForSpace reports whether the disk is full but responsive. Writes that make no progress are then
-// no sign of a hung disk.
-func (s *Store) WaitsForSpace() bool {
-	commit := &s.times.commits
-	return (s.full || s.mono < s.space.refusedUntil) && (!commit.running || s.mono-commit.began < int64(time.Second))
-}
-
-// OldestWrite returns the monotonic time since which the oldest write or fsync has been due, if there is one.
-// An entry that is written, and needs no fsync yet, is not waiting for the disk. Its writeback counts only once the
-// buffers are full, because that rejects appends. Until then, the disk scheduler may be holding it back.
-func (s *Store) OldestWrite() (since int64, waiting bool) {
-	since = math.MaxInt64
-	cacheFull := s.tails.cache.overLimit(s.options.CacheBytes)
-	for _, l := range s.logs.active {
-		if w := l.writing.writer; w != nil && w.waiting > 0 && (cacheFull || s.needsBurst(l)) {
-			since = min(since, w.submittedAt)
-		}
-		switch r := &l.pending; {
-		case r.count == 0 || l.state == logDropped:
-		case r.written < r.count:
-			since = min(since, l.flushDeadline(), r.frames[(r.head+r.written)&(len(r.frames)-1)].at)
-		default:
-			since = min(since, l.flushDeadline())
-		}
-	}
-	return since, since <= s.mono
 }
 
 // readProbe opens a file that always exists, reads its first page and closes it.

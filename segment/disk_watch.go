@@ -39,14 +39,11 @@ func (s *Store) Complete(op *core.DiskOp) {
 	op.Owner.Complete(op)
 }
 
-// OldestOperation identifies the oldest operation that the disk has not completed. The kind is 0 if there is none.
+// oldestOperation identifies the oldest operation that the disk has not completed. The kind is 0 if there is none.
 // Work that the disk scheduler is holding back doesn't count.
-func (s *Store) OldestOperation() (id uint64, kind core.DiskOpKind) {
-	if d := s.watched; len(d.pending) > 0 {
+func (d *watchedDisk) oldestOperation() (id uint64, kind core.DiskOpKind) {
+	if len(d.pending) > 0 {
 		return d.oldest, d.pending[0].Kind
 	}
 	return 0, 0
 }
-
-// WorkerReads is background.Scheduler.WorkerReads for this store's node.
-func (s *Store) WorkerReads() (progress uint64, waiting bool) { return s.ports.Scheduler.WorkerReads() }

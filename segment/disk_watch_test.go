@@ -29,7 +29,7 @@ func TestOldestOperationKeepsItsIDUntilItCompletes(t *testing.T) {
 			s.Complete(pending[i])
 			pending = slices.Delete(pending, i, i+1)
 		}
-		id, kind := s.OldestOperation()
+		id, kind := s.watched.oldestOperation()
 		if len(pending) == 0 {
 			if kind != 0 {
 				t.Fatalf("step %d: an idle disk has a pending %v", step, kind)

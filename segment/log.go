@@ -182,9 +182,6 @@ func (l *Log) WrittenIndex() core.Index { return l.writtenIndex }
 // DurableIndex returns the index up to which everything has been synced.
 func (l *Log) DurableIndex() core.Index { return l.durableIndex }
 
-// DirectIndex returns the index of the last frame that bypassed the journal, or 0.
-func (l *Log) DirectIndex() core.Index { return min(l.writing.bypassIndex, l.index) }
-
 // Term returns the term of the next frame, which clients see as the leader epoch. For a replicated
 // log it returns the term of the last frame, or 0 if there is none.
 func (l *Log) Term() core.Term { return l.term }

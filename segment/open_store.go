@@ -54,6 +54,7 @@ func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Option
 	if s.journal, err = openJournal(s, found); err != nil {
 		return nil, err
 	}
+	s.monitor = diskMonitor{environment: s.environment, logs: &s.logs, tails: &s.tails, journal: s.journal}
 	s.stats.JournalCorruptions += uint64(found.Corruptions + found.Repaired)
 	return s, nil
 }

@@ -93,6 +93,8 @@ type Options struct {
 	Sleep func(nanos int64)
 	// SerialJournalScan makes startup read one journal file at a time. That is slower, but delays other users of the disk less.
 	SerialJournalScan bool
+	// Failover says that other nodes can take over, so the disk counts as stalled sooner.
+	Failover bool
 	// StateBytes is how many bytes of frames are appended before a new .state file is written. A
 	// shard with many logs writes them earlier (see stateBudgetLogs).
 	StateBytes int64

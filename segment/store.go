@@ -29,6 +29,7 @@ type Store struct {
 	compactor    compactor
 	scrubber     scrubber
 	probe        readProbe
+	monitor      diskMonitor
 
 	replay       *startup // until Start
 	reopening    *startup // from Start on, if a log could not be opened; see keptForReopening

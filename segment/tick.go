@@ -38,6 +38,7 @@ func (s *Store) Tick(now int64) {
 		s.tickUnsynced()
 	}
 	s.space.poll()
+	s.monitor.tick()
 	flushes := 0
 	for i := 0; i < len(s.logs.soon); i++ { // a visit may add to the list
 		s.tickLog(s.logs.soon[i], &flushes)

@@ -419,6 +419,9 @@ func (s *writers) chainWritten(w *writer) {
 	}
 	for _, c := range w.chunks {
 		c.state = chunkWritten
+		if c.bypass {
+			s.times.storedDirectlyAt = s.mono
+		}
 		l.pending.mark(c.firstIndex, c.lastIndex, flags)
 	}
 	if w.sync {

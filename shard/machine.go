@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/metadata"
@@ -19,12 +18,10 @@ type Machine struct {
 	// BusyNanos is the time that all turns have taken. The loop adds to it.
 	BusyNanos int64
 
-	storeTickedAt  int64 // monotonic, when the store was last ticked
-	requests       int   // since the last Tick
-	census         census
-	meter          loadMeter
-	stall          replica.StandaloneStall // unused in a cluster
-	operationStall replica.OperationStall
+	storeTickedAt int64 // monotonic, when the store was last ticked
+	requests      int   // since the last Tick
+	census        census
+	meter         loadMeter
 
 	partitions map[core.PartitionID]*partition // the serving copies
 	replicas   *replicas

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/aborted"
 )
 
@@ -53,7 +54,7 @@ func (r *localReplica) committedEnd() core.Offset {
 // An unreachable voter might have become the leader, and the follower would not notice, because the
 // old leader is still up and simply has nothing to send.
 func (r *localReplica) caughtUp() bool {
-	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping && !r.machine().operationStall.Stalled() &&
+	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping && r.machine().Store.DiskState() == segment.DiskWorking &&
 		!slices.ContainsFunc(r.assignment.Voters[:], func(node core.NodeID) bool {
 			return node != 0 && !r.log.IsReachable(node)
 		})

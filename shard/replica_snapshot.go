@@ -45,10 +45,6 @@ func (b *SnapshotBuilder) addReplica(r *localReplica) {
 func (b *SnapshotBuilder) beginReplication() {
 	m, to := b.machine, b.snapshot
 	to.ClockSkewNanos = m.Ports.ClusterClock.Skew()
-	stalled := m.replicas.replicator.Stalled() || m.metadata != nil && m.metadata.Status().DiskStalled
-	if stalled && !m.Store.WaitsForSpace() {
-		to.StalledShards = 1
-	}
 	if m.metadata != nil {
 		status := m.metadata.Status()
 		to.Slowness = slownessOf(status.Slow, status.RoundTrip)

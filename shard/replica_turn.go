@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -104,11 +105,7 @@ func (s *replicas) busy() bool { return s.replicator.Busy() || s.toAdvance.Len()
 func (s *replicas) Expire() {
 	m := s.machine
 	m.Wheel.Arm(&s.timer, s, m.Now+int64(replica.TickInterval))
-	wasStalled := s.replicator.Stalled()
 	s.replicator.Tick(m.Now)
-	if s.replicator.Stalled() && !wasStalled && !m.Store.WaitsForSpace() {
-		m.Ports.Log.Warn("the disk is not completing writes, so this node is handing its partitions to other nodes")
-	}
 	s.transferCorrupt()
 	s.offerMissing()
 	s.usage.tick()
@@ -127,7 +124,7 @@ func (s *replicas) Expire() {
 
 // ineligible reports whether this shard should give up its leaderships.
 func (s *replicas) ineligible() bool {
-	return s.shuttingDown || s.machine.Store.Full() || s.replicator.Stalled() || s.machine.operationStall.Stalled()
+	return s.shuttingDown || s.machine.Store.DiskState() != segment.DiskWorking
 }
 
 func (s *replicas) tickWatched() {

@@ -126,10 +126,8 @@ func (m *Machine) BeginSnapshot() *SnapshotBuilder {
 	b := &SnapshotBuilder{machine: m, snapshot: s}
 	if m.clustered() {
 		b.beginReplication()
-	} else if m.stall.Stalled() {
-		s.StalledShards = 1
 	}
-	if m.operationStall.Stalled() {
+	if m.Store.DiskState() == segment.DiskStalled {
 		s.StalledShards = 1
 	}
 	return b

@@ -25,12 +25,6 @@ func (m *Machine) Tick() {
 	m.requests = 0
 	m.tickMemory()
 	m.meter.tick()
-	if !m.clustered() && m.stall.Tick(m.Store, m.Now) {
-		m.Ports.Log.Warn("the disk is not completing writes")
-	}
-	if kind, began := m.operationStall.Tick(m.Store, m.Now); began {
-		m.Ports.Log.Warn("the disk is not completing an operation", "operation", kind.String())
-	}
 }
 
 // Flush ends a turn: it completes requests whose logs have advanced, runs reads, submits appends to

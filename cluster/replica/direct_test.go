@@ -48,7 +48,6 @@ func (l *flatLog) TermAt(index core.Index) core.Term {
 	return 0
 }
 
-func (l *flatLog) DirectIndex() core.Index         { return 0 }
 func (l *flatLog) DurableIndex() core.Index        { return l.last.Index - l.lost }
 func (l *flatLog) TermStarts() []format.EpochStart { return l.starts }
 func (l *flatLog) SavePromise(p Promise)           { l.kept = append(l.kept, p) }

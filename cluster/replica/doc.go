@@ -60,7 +60,7 @@
 //
 // A shard is a broker thread that owns some of the partitions. Its Replicator drives their States
 // and does all I/O through Ports, once per turn (one iteration of the shard's event loop). About
-// once a second it also runs a periodic check, which retries requests and detects stalls.
+// once a second it also runs a periodic check, which retries requests.
 //
 //	replicator.go       the order of work in a turn, and the callbacks to the shard
 //	send.go             batches a leader's entries per remote shard, and handles the acks

@@ -95,7 +95,7 @@ func (l *Replicated) IsReachable(node core.NodeID) bool { return l.replicator.re
 // KeepsUp reports whether this node follows a reachable leader and is not far behind it.
 func (l *Replicated) KeepsUp() bool {
 	p, r := l.partition(), l.replicator
-	return p.role == roleFollower && p.matched > 0 && !r.stalled && !r.node(p.Promise.Leader).unreachable &&
+	return p.role == roleFollower && p.matched > 0 && !r.node(p.Promise.Leader).unreachable &&
 		(p.lagsSince == 0 || r.now-p.lagsSince <= lagMax)
 }
 

@@ -75,25 +75,6 @@ func TestActiveEpochIsNotOpenedAgain(t *testing.T) {
 	d.want(t, "an active epoch", "1: resigned from 5")
 }
 
-func TestDiskStallsAndRecovers(t *testing.T) {
-	d := newDirect(2, 1)
-	r := d.replicators[1]
-	r.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 5, Leader: 1, Voters: voters(1, 2), Base: voters(1, 2)})
-	look := func() bool {
-		for range ticksPerCheck {
-			r.Tick(r.now + int64(TickInterval))
-		}
-		return r.Stalled()
-	}
-	if first, second := look(), look(); first || !second {
-		t.Errorf("a promise waits for the disk: stalled after one look %v, after two %v", first,
-			second)
-	}
-	if d.settle(); look() {
-		t.Error("the disk counts as stalled when it has caught up")
-	}
-}
-
 func TestIdleLeaderLearnsOfItsSuccessorFromAFollower(t *testing.T) {
 	d, _ := withLearner()
 	d.replicators[1].ApplyLeaderAssignment(0,

@@ -53,13 +53,6 @@ type partition struct {
 	// divergedAt is the offset at which the leader's log was last found to contradict this one.
 	divergedAt core.Offset
 
-	// awaitedIndex is the index that was waiting to become durable at the last periodic check.
-	// stalledChecks counts the checks for which it has been waiting.
-	awaitedIndex  core.Index
-	stalledChecks uint8
-	// durableAtCheck is the log's durable index at that check.
-	durableAtCheck core.Index
-
 	awaitsSuccessor bool // see AwaitSuccessor
 	replaced        bool // a follower has rejected this leader, which must resign when that wait ends
 

@@ -10,8 +10,6 @@ import (
 // Log is the replicator's interface to a partition's log. No method blocks on the disk.
 type Log interface {
 	LogView
-	// DirectIndex returns the last entry that bypassed the journal, and so needs a write to its segment.
-	DirectIndex() core.Index
 	// TermStarts returns where each term of the log begins, oldest first.
 	TermStarts() []format.EpochStart
 	// OpenEpoch appends an epoch's first entry and returns its index, or false if there is no room

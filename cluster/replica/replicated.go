@@ -175,9 +175,6 @@ func (l *Replicated) DurableIndex() core.Index {
 	return l.log.WrittenIndex()
 }
 
-// DirectIndex returns the last entry that bypassed the journal.
-func (l *Replicated) DirectIndex() core.Index { return l.log.DirectIndex() }
-
 // OpenEpoch appends the first entry of an epoch.
 //
 // A forced recovery, which abandons lost nodes, skips a large range of epoch numbers. If the new

@@ -56,10 +56,6 @@ type Replicator struct {
 	now           int64        // monotonic time of the last Tick
 	ticks         int
 
-	stalled               bool // the disk was stalled at the last check
-	checksWithoutProgress int  // since the disk last stored an entry of any partition
-	checksWithoutDirect   int  // since it last stored one that bypassed the journal
-
 	peersFullUntil int64 // monotonic; the latest peer.fullUntil
 	distrustUntil  int64 // monotonic, or 0; see DistrustUntil
 }

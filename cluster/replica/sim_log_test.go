@@ -49,8 +49,6 @@ func (l *simLog) TermAt(index core.Index) core.Term {
 	}
 }
 
-func (l *simLog) DirectIndex() core.Index { return 0 }
-
 func (l *simLog) DurableIndex() core.Index {
 	if l.synced {
 		return l.durable

@@ -54,9 +54,6 @@ func (r *Replicator) Tick(now int64) {
 	if !check && !silence { // a quorum can be lost only when another node falls silent
 		return
 	}
-	if check {
-		r.checkDisk()
-	}
 	if silence || r.store != nil && r.store.HasSeenCorruption() {
 		r.wakeAll()
 	}

@@ -174,6 +174,7 @@ func (n *Node) storeOptions() segment.Options {
 		ScrubBytesPerSecond: int64(storage.ScrubRate) / int64(n.options.Config.Broker.Shards),
 		JournalSharesDrive:  n.journalSharesDrive(),
 		SerialJournalScan:   n.options.Cluster != nil, // other nodes serve meanwhile
+		Failover:            n.options.Cluster != nil,
 		ScrubNanos:          scrub,
 		CacheBytes:          n.budget.Cache, OpenFiles: n.options.SegmentFiles,
 		FreeBytesLow: int64(storage.MinFree), FlushBytes: int64(storage.FlushBytes),

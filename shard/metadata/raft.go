@@ -90,7 +90,7 @@ func (rn *raftNode) options() cluster.Options {
 
 func (rn *raftNode) status() Status {
 	return Status{Start: rn.startCount, History: rn.history, Recovering: rn.recovering(),
-		Recovered: rn.recovered(), DiskStalled: rn.diskStalled(), LeftBehind: rn.leftBehind,
+		Recovered: rn.recovered(), LeftBehind: rn.leftBehind,
 		Slow: rn.monitor.Verdict(), RoundTrip: rn.monitor.RoundTrip()}
 }
 

@@ -17,7 +17,7 @@ type epochWaiter struct {
 
 // nodeAhead returns a node with metadata that this node is late to publish, or 0.
 func (rn *raftNode) nodeAhead() core.NodeID {
-	if rn.group != nil && rn.diskStalled() && rn.group.DiskLags() {
+	if rn.group != nil && rn.logLag() >= staleAfter && rn.group.DiskLags() {
 		if leader := rn.group.Status().Leader; leader != 0 && leader != rn.shard.Options.Rules.Node {
 			return leader
 		}

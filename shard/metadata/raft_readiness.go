@@ -1,6 +1,10 @@
 package metadata
 
-import "time"
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/segment"
+)
 
 const (
 	// votersWaitMax is how long the nodes of a new cluster wait for enough metadata voters to join.
@@ -81,11 +85,13 @@ func (rn *raftNode) reportWaiting() {
 	}
 }
 
-// diskStalled reports whether a write to the metadata log has been waiting for too long.
-func (rn *raftNode) diskStalled() bool { return rn.writeWaited(staleAfter) }
-
-func (rn *raftNode) writeWaited(least time.Duration) bool {
-	return rn.unsynced.Len() > 0 && rn.shard.Now-(*rn.unsynced.Front()).queuedAt >= int64(least)
+// logLag returns how long the oldest record of the metadata log has been waiting to become durable. The log can lag
+// on a disk that is working, and keep up on one whose reads or segments hang.
+func (rn *raftNode) logLag() time.Duration {
+	if rn.unsynced.Len() == 0 {
+		return 0
+	}
+	return time.Duration(rn.shard.Now - (*rn.unsynced.Front()).queuedAt)
 }
 
 // heardFromController reports whether this node is the controller, or has heard from it since the last
@@ -103,9 +109,9 @@ func (rn *raftNode) checkStale() {
 	if !rn.service.ready || rn.heardFromController() {
 		rn.controllerAt = rn.shard.Now
 	}
-	if rn.diskStalled() {
+	if rn.logLag() >= staleAfter {
 		reason = staleDisk
-		if rn.service.store.WaitsForSpace() {
+		if rn.service.store.DiskState() == segment.DiskFull {
 			reason = staleFull
 		}
 	} else if rn.shard.Now-rn.controllerAt >= int64(staleAfter) {

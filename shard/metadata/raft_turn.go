@@ -41,7 +41,7 @@ func (rn *raftNode) Expire() {
 			rn.group.Trust()
 		}
 		rn.group.Tick()
-		if rn.writeWaited(peerTimeout) {
+		if rn.logLag() >= peerTimeout {
 			rn.group.DiskHangs() // this node's leaders are about to hand over, which needs a working controller
 		}
 		rn.stepDue = true

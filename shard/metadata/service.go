@@ -72,8 +72,6 @@ type Status struct {
 	// Recovered is true if the node has not registered since it fetched the metadata. Its history
 	// was lost, so there is no way to know whether its partitions are an old copy.
 	Recovered bool
-	// DiskStalled is true if a write to the metadata log has been waiting for too long.
-	DiskStalled bool
 	// LeftBehind is true if the node has stopped applying changes while other nodes continue.
 	LeftBehind bool
 	// Slow says why the node is much slower than the others.

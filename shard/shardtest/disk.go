@@ -61,6 +61,7 @@ func (d *Disk) open(n *Node, workers core.Workers) *segment.Store {
 	disk := core.Disk(d.driver)
 	options := n.Store
 	options.FreeBytesLow, options.FreeBytesHigh = 1, 2
+	options.Failover = clustered
 	if n.null != nil {
 		d.null = n.null.disk
 		disk = d.null
