@@ -24,10 +24,10 @@ func BenchmarkDeadNode(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		m := w.m.Clone()
-		c := New(1, 0)
-		c.Heartbeat(NodeStatus{Node: 1, Heard: []core.NodeID{2}}, 0)
-		c.Heartbeat(NodeStatus{Node: 2, Heard: []core.NodeID{1}}, 0)
-		c.NodeExited(3)
+		c := New(1, &Peers{}, 0)
+		c.heartbeat(1, []core.NodeID{2}, 0)
+		c.heartbeat(2, []core.NodeID{1}, 0)
+		c.peers.NodeExited(3)
 		for _, q := range c.Step(1, m).PositionRequests {
 			list := make([]Report, len(q.Partitions))
 			for i, id := range q.Partitions {

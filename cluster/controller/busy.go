@@ -39,7 +39,7 @@ func (c *Controller) probe(now int64, leader *cluster.Node, id core.PartitionID,
 // hangs has sent nothing since the previous check.
 func (c *Controller) onlyBusy(now int64, e *election, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	s := c.shard(a.Leader, id)
-	if s == nil || !c.alive(a.Leader, now) || c.inactive[Epoch{Partition: id, Epoch: a.Epoch}] >= busyChecksMax {
+	if s == nil || !c.alive(a.Leader) || c.inactive[Epoch{Partition: id, Epoch: a.Epoch}] >= busyChecksMax {
 		return false
 	}
 	return now < s.activatingUntil || e.awaiting[a.Leader][id] && s.heardAt > c.previousCheckAt

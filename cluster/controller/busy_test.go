@@ -33,7 +33,7 @@ func TestOnlyABusyLeaderGetsMoreTimeToStartItsEpochs(t *testing.T) {
 		position := []Report{{Kind: ReportPosition, Partition: p.ID}}
 		for ; now < 2*busyChecksMax*int64(activationTimeout); now += stepTime {
 			for _, node := range p.Voters {
-				w.c.Heartbeat(NodeStatus{Node: node, Heard: p.Voters}, now)
+				w.c.heartbeat(node, p.Voters, now)
 			}
 			for _, other := range partitions[1:] {
 				if same := core.ShardOf(other.ID, shards) == core.ShardOf(p.ID, shards); same && c.sameShard || !same && c.otherShard {

@@ -102,6 +102,7 @@ type Controller struct {
 	Demoted []core.NodeID
 
 	self      core.NodeID
+	peers     *Peers
 	startedAt int64
 	nodes     map[core.NodeID]*node
 	// members lists the metadata group's voters and learners. It is nil until they are known.
@@ -130,11 +131,11 @@ type Controller struct {
 	evacuating map[Epoch]core.NodeID // the successors that the last round proposed
 }
 
-// New creates a controller when this node becomes the metadata leader. Times are monotonic
-// nanoseconds.
-func New(own core.NodeID, now int64) *Controller {
+// New creates a controller when this node becomes the metadata leader. The owner keeps peers
+// current. Times are monotonic nanoseconds.
+func New(own core.NodeID, peers *Peers, now int64) *Controller {
 	return &Controller{
-		self: own, startedAt: now, nodes: map[core.NodeID]*node{},
+		self: own, peers: peers, startedAt: now, nodes: map[core.NodeID]*node{},
 		resigned: map[core.PartitionID]core.LeaderEpoch{}, transferring: map[core.PartitionID]pendingTransfer{},
 	}
 }
@@ -143,11 +144,7 @@ func New(own core.NodeID, now int64) *Controller {
 func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	leaderChange := &leaderAssignments{decided: map[core.PartitionID]bool{}}
 	c.barred = m.BarredFromLeading()
-	for _, id := range c.Failed {
-		if n := c.nodes[id]; n != nil {
-			n.fitSince = now
-		}
-	}
+	c.observe(now)
 	c.activateEpochs(now, &o, m)
 	if c.elect(now, m, leaderChange, &o); len(leaderChange.items) > 0 {
 		c.balanceDue = now + int64(healthyAfter)

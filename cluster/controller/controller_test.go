@@ -63,7 +63,7 @@ func (w *world) fault() {
 		if n.end(); n.id == w.c.self {
 			w.replaceController(other.id)
 		} else if w.IntN(2) == 0 {
-			w.c.NodeExited(n.id)
+			w.c.peers.NodeExited(n.id)
 		}
 	case 1, 2:
 		n.up = true
@@ -82,7 +82,7 @@ func (w *world) fault() {
 
 func (w *world) replaceController(id core.NodeID) {
 	w.nodes[id].up = true
-	w.c, w.late, w.commands = New(id, w.now), nil, nil
+	w.c, w.late, w.commands = New(id, &Peers{}, w.now), nil, nil
 }
 
 func steady(t *testing.T, nodes int) *world {
@@ -95,7 +95,7 @@ func steady(t *testing.T, nodes int) *world {
 func TestLeadersOfAStoppedNodeMoveImmediately(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()
-	w.c.NodeExited(3)
+	w.c.peers.NodeExited(3)
 	more := map[core.PartitionID]core.NodeID{}
 	w.m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		if a.Leader == 3 {
@@ -176,10 +176,10 @@ func TestControllerWaitsForASilentNode(t *testing.T) {
 // A new controller has not received any heartbeats yet, and must not treat the nodes as dead.
 func TestNewControllerWaits(t *testing.T) {
 	w := steady(t, 3)
-	c := New(2, w.now)
+	c := New(2, &Peers{}, w.now)
 	for now := w.now; now < w.now+int64(nodeTimeout); now += stepTime {
-		c.Heartbeat(NodeStatus{Node: 1, Heard: []core.NodeID{2}}, now)
-		c.Heartbeat(NodeStatus{Node: 2, Heard: []core.NodeID{1}}, now)
+		c.heartbeat(1, []core.NodeID{2}, now)
+		c.heartbeat(2, []core.NodeID{1}, now)
 		if o := c.Step(now, w.m); len(o.Commands)+len(o.PositionRequests)+len(o.Transfers) > 0 {
 			t.Fatalf("before node 3 could speak it wants %+v", o)
 		}
@@ -218,7 +218,7 @@ func TestLeaderWithoutFollowersIsReplaced(t *testing.T) {
 func TestLeadershipReturnsGradually(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()
-	w.c.NodeExited(3)
+	w.c.peers.NodeExited(3)
 	w.until(10, "every partition is led", w.served)
 	w.nodes[3].up = true
 	for range int64(healthyAfter)/stepTime - 5 {
@@ -242,7 +242,7 @@ func TestRecentlyRestartedNodeGetsNoLeaders(t *testing.T) {
 	w := steady(t, 4)
 	restart := func(id core.NodeID) {
 		w.nodes[id].end()
-		w.c.NodeExited(id)
+		w.c.peers.NodeExited(id)
 		w.until(10, "every partition is led", w.served)
 		w.nodes[id].up = true
 	}

@@ -38,7 +38,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderA
 	o *Actions) {
 	if e := c.election; e != nil {
 		maps.DeleteFunc(e.awaiting, func(id core.NodeID, left map[core.PartitionID]bool) bool {
-			return len(left) == 0 || !c.responsive(id, now)
+			return len(left) == 0 || !c.responsive(id)
 		})
 		if len(e.awaiting) > 0 && now-e.startedAt < int64(positionsTimeout) {
 			return
@@ -59,7 +59,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderA
 	for _, id := range partitions {
 		a, _ := m.LeaderAssignment(id)
 		for _, node := range votersAndBase(&a) {
-			if !c.responsive(node, now) {
+			if !c.responsive(node) {
 				continue
 			}
 			at, known := requests[node]
@@ -93,7 +93,7 @@ func (c *Controller) overdue(now int64, m *cluster.Metadata, o *Actions) map[Epo
 		if e := (Epoch{Partition: id, Epoch: a.Epoch}); !a.Active {
 			if c.inactive[e] = before[e] + 1; before[e] > 0 {
 				overdue[e] = true
-			} else if c.alive(a.Leader, now) {
+			} else if c.alive(a.Leader) {
 				c.probe(now, m.Node(a.Leader), id, o)
 			}
 		}
@@ -118,7 +118,7 @@ func (c *Controller) leaderless(now int64, m *cluster.Metadata,
 	m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		lacks := c.lacksLeader(now, id, a) || overdue[Epoch{Partition: id, Epoch: a.Epoch}]
 		if lacks && slices.ContainsFunc(a.Voters, func(node core.NodeID) bool {
-			return c.canLead(node, a, now)
+			return c.canLead(node, a)
 		}) {
 			list = append(list, id)
 		}
@@ -135,9 +135,9 @@ func (c *Controller) lacksLeader(now int64, id core.PartitionID, a *cluster.Lead
 // canLead reports whether a voter could lead. It must reach a majority of the last active epoch's
 // voters (a.Base), which have to promise to reject earlier leaders. It must also reach a majority
 // of the new voters, which store its entries.
-func (c *Controller) canLead(node core.NodeID, a *cluster.LeaderAssignment, now int64) bool {
-	return c.responsive(node, now) && c.reachesMajority(node, a.Voters, now) &&
-		c.reachesMajority(node, a.Base, now)
+func (c *Controller) canLead(node core.NodeID, a *cluster.LeaderAssignment) bool {
+	return c.responsive(node) && c.reachesMajority(node, a.Voters) &&
+		c.reachesMajority(node, a.Base)
 }
 
 // finishElection assigns the best of the voters that responded.
@@ -161,12 +161,12 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 			if stuck && p.Node == a.Leader && !c.lacksLeader(now, id, &a) {
 				continue
 			}
-			if slices.Contains(a.Voters, p.Node) && c.canLead(p.Node, &a, now) &&
+			if slices.Contains(a.Voters, p.Node) && c.canLead(p.Node, &a) &&
 				(best == nil || c.compare(now, m, id, p, best, newest, leads) > 0) {
 				best = p
 			}
 		}
-		if newest && c.lacksLeader(now, id, &a) && c.reinstate(now, e.candidates[id], &a, epoch+1, leaderChange) {
+		if newest && c.lacksLeader(now, id, &a) && c.reinstate(e.candidates[id], &a, epoch+1, leaderChange) {
 			o.Resigned++
 		} else if best != nil {
 			switch {
@@ -185,7 +185,7 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 
 // reinstate undoes a move if a replica that it has just removed has a newer log than all voters. They can never start an
 // epoch if that replica has trimmed or compacted the entries that they lack. It leads again, and the move starts over.
-func (c *Controller) reinstate(now int64, positions []Report, a *cluster.LeaderAssignment, epoch core.LeaderEpoch,
+func (c *Controller) reinstate(positions []Report, a *cluster.LeaderAssignment, epoch core.LeaderEpoch,
 	leaderChange *leaderAssignments) bool {
 	newest := slices.MaxFunc(positions, func(p, q Report) int {
 		return cmp.Or(compareLogs(&p, &q), core.CompareBools(slices.Contains(a.Voters, p.Node), slices.Contains(a.Voters, q.Node)))
@@ -193,7 +193,7 @@ func (c *Controller) reinstate(now int64, positions []Report, a *cluster.LeaderA
 	next := *a
 	next.Voters = a.Base
 	removed := slices.Contains(a.Base, newest.Node) && !slices.Contains(a.Voters, newest.Node)
-	if !removed || c.CommandsPending || !c.canLead(newest.Node, &next, now) {
+	if !removed || c.CommandsPending || !c.canLead(newest.Node, &next) {
 		return false
 	}
 	leaderChange.add(cluster.LeaderChange{Partition: newest.Partition, Epoch: epoch, Leader: newest.Node, Voters: next.Voters})
@@ -243,7 +243,7 @@ func (c *Controller) compare(now int64, m *cluster.Metadata, id core.PartitionID
 		return logs
 	}
 	return cmp.Or(
-		-core.CompareBools(c.nodes[a.Node].Ineligible, c.nodes[b.Node].Ineligible),
+		-core.CompareBools(c.nodes[a.Node].ineligible, c.nodes[b.Node].ineligible),
 		-core.CompareBools(c.avoidsLeadership(a.Node, now), c.avoidsLeadership(b.Node, now)),
 		-core.CompareBools(a.Suspect, b.Suspect),
 		logs,

@@ -18,7 +18,7 @@ const (
 
 // avoidsLeadership reports whether a node should lead only the partitions that no other node can.
 func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
-	return c.nodes[id].Ineligible || now < c.nodes[id].clockSkewedUntil || slices.Contains(c.barred, id) ||
+	return c.nodes[id].ineligible || now < c.nodes[id].clockSkewedUntil || slices.Contains(c.barred, id) ||
 		slices.Contains(c.Demoted, id)
 }
 
@@ -26,7 +26,7 @@ func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
 // doesn't know which followers are in sync, and a leader ignores a transfer to one that isn't. Each
 // round of requests therefore proposes a partition's next candidate. Only its first request favors the preferred racks.
 func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
-	ineligible := func(id core.NodeID) bool { return c.alive(id, now) && c.avoidsLeadership(id, now) }
+	ineligible := func(id core.NodeID) bool { return c.alive(id) && c.avoidsLeadership(id, now) }
 	if now < c.evacuateAt {
 		return
 	}
@@ -60,15 +60,15 @@ func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
 func (c *Controller) successors(now int64, m *cluster.Metadata, a *cluster.LeaderAssignment) []core.NodeID {
 	except := func(unwanted func(core.NodeID) bool) []core.NodeID {
 		return slices.DeleteFunc(slices.Clone(a.Voters), func(id core.NodeID) bool {
-			return !c.canLead(id, a, now) || unwanted(id)
+			return !c.canLead(id, a) || unwanted(id)
 		})
 	}
 	willing := except(func(id core.NodeID) bool { return c.avoidsLeadership(id, now) })
-	if c.nodes[a.Leader].Ineligible {
+	if c.nodes[a.Leader].ineligible {
 		if len(willing) > 0 {
 			return willing
 		}
-		return except(func(id core.NodeID) bool { return c.nodes[id].Ineligible }) // any leader is better than none
+		return except(func(id core.NodeID) bool { return c.nodes[id].ineligible }) // any leader is better than none
 	}
 	draining := func(id core.NodeID) bool { return m.Node(id).Draining }
 	if staying := slices.DeleteFunc(slices.Clone(willing), draining); len(staying) > 0 {

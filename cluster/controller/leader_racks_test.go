@@ -84,7 +84,7 @@ func TestLeadersReturnOnlyToAHealthyNode(t *testing.T) {
 			w.step()
 		}
 	}
-	w.c = New(1, w.now)
+	w.c = New(1, &Peers{}, w.now)
 	w.awaitLeaders(healthySteps+50, 3)
 }
 

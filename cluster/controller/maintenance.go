@@ -33,7 +33,7 @@ func (c *Controller) assignTransferees(now int64, m *cluster.Metadata, leaderCha
 		delete(c.transferring, y.Partition)
 		a, exists := m.LeaderAssignment(y.Partition)
 		if exists && isCurrentEpoch(&a, y.Epoch.Epoch) && y.To != a.Leader &&
-			slices.Contains(a.Voters, y.To) && c.canLead(y.To, &a, now) {
+			slices.Contains(a.Voters, y.To) && c.canLead(y.To, &a) {
 			leaderChange.add(cluster.LeaderChange{Partition: y.Partition, Epoch: y.Epoch.Epoch + 1,
 				Leader: y.To})
 			if m.InLeaderRacks(y.Partition, a.Leader) && !m.InLeaderRacks(y.Partition, y.To) {
@@ -49,7 +49,7 @@ func (c *Controller) startWantedTransfers(now int64, m *cluster.Metadata, o *Act
 	for _, y := range c.transfersWanted {
 		a, exists := m.LeaderAssignment(y.Partition)
 		if exists && a.Active && a.Epoch == y.Epoch.Epoch && y.To != a.Leader && slices.Contains(a.Voters, y.To) &&
-			c.transferring[y.Partition].to == 0 && c.canLead(y.To, &a, now) && !c.avoidsLeadership(y.To, now) {
+			c.transferring[y.Partition].to == 0 && c.canLead(y.To, &a) && !c.avoidsLeadership(y.To, now) {
 			c.transferring[y.Partition] = pendingTransfer{y.To, now}
 			o.Transfers = append(o.Transfers, y)
 		}
@@ -70,7 +70,7 @@ func (c *Controller) promoteLearners(now int64, m *cluster.Metadata, leaderChang
 		if !slices.Contains(a.Target, leader) {
 			leader = c.pickTransferee(now, m, &next, a.Voters)
 		}
-		if leader != 0 && c.canLead(leader, &next, now) {
+		if leader != 0 && c.canLead(leader, &next) {
 			leaderChange.add(cluster.LeaderChange{Partition: f.Partition, Epoch: f.Epoch + 1, Leader: leader,
 				Voters: a.Target})
 			preferred := func(id core.NodeID) bool { return m.InLeaderRacks(f.Partition, id) }
@@ -97,7 +97,7 @@ func (c *Controller) pickTransferee(now int64, m *cluster.Metadata, next *cluste
 			core.CompareBools(slices.Contains(current, a), slices.Contains(current, b)), m.Node(b).Leaders-m.Node(a).Leaders) > 0
 	}
 	for _, id := range next.Voters {
-		if id != next.Leader && !m.Node(id).Draining && c.fit(id, now) && c.canLead(id, next, now) &&
+		if id != next.Leader && !m.Node(id).Draining && c.fit(id, now) && c.canLead(id, next) &&
 			(best == 0 || better(id, best)) {
 			best = id
 		}
@@ -119,7 +119,7 @@ func (c *Controller) nextTransferee(now int64, m *cluster.Metadata, a *cluster.L
 }
 
 func (c *Controller) mayTakeOver(now int64, n *cluster.Node, a *cluster.LeaderAssignment) bool {
-	return n != nil && n.ID != a.Leader && !n.Draining && c.canLead(n.ID, a, now) && !c.avoidsLeadership(n.ID, now)
+	return n != nil && n.ID != a.Leader && !n.Draining && c.canLead(n.ID, a) && !c.avoidsLeadership(n.ID, now)
 }
 
 // replace handles nodes whose data directory is being replaced. It removes them from all voter
@@ -144,7 +144,7 @@ func (c *Controller) replace(now int64, m *cluster.Metadata, leaderChange *leade
 			if leader == n.ID {
 				leader = c.pickTransferee(now, m, &next, a.Voters)
 			}
-			if leader != 0 && c.canLead(leader, &next, now) {
+			if leader != 0 && c.canLead(leader, &next) {
 				leaderChange.add(cluster.LeaderChange{Partition: id, Epoch: a.Epoch + 1, Leader: leader,
 					Voters: next.Voters})
 			}
@@ -170,7 +170,7 @@ func (c *Controller) remove(m *cluster.Metadata, o *Actions) {
 // fit reports whether a node can be given work. A node that has not reported yet counts as fit, so
 // that the replica moves planned for it are not canceled.
 func (c *Controller) fit(id core.NodeID, now int64) bool {
-	return !c.dead(id, now) && (c.nodes[id] == nil || !c.nodes[id].Ineligible)
+	return !c.dead(id, now) && (c.nodes[id] == nil || !c.nodes[id].ineligible)
 }
 
 // admit selects the replica moves to start or cancel now. It limits how many run at a time.
@@ -188,12 +188,12 @@ func (c *Controller) admit(now int64, m *cluster.Metadata, moves []cluster.Move)
 		count(&moves[i], moves[i].Target)
 	}
 	for _, move := range moves[:min(len(moves), itemsMax)] {
-		if !move.Active || slices.Equal(move.To, move.Target) || !c.alive(move.Leader, now) {
+		if !move.Active || slices.Equal(move.To, move.Target) || !c.alive(move.Leader) {
 			continue
 		}
 		if slices.ContainsFunc(move.To, func(id core.NodeID) bool {
 			return !slices.Contains(move.Voters, id) &&
-				(!c.reporting(id, now, m) || !c.reporting(move.Leader, now, m) ||
+				(!c.reporting(id, m) || !c.reporting(move.Leader, m) ||
 					in[id] >= copiesMax || out[move.Leader] >= copiesMax)
 		}) {
 			if move.Target == nil {

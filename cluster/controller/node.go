@@ -6,86 +6,65 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// NodeStatus is a node's report of its own health.
-type NodeStatus struct {
-	Node core.NodeID
-	// Heard lists the nodes that it hears from.
-	Heard []core.NodeID
-	// Ineligible is set if its disk is full or failing, or it is shutting down. An ineligible node
-	// leads only partitions that no other node can, and gets no new replicas.
-	Ineligible bool
-}
-
+// node is what a controller has concluded about a node. Peers has its heartbeats.
 type node struct {
-	NodeStatus
-	lastReport  int64 // time of the last report
-	lastContact int64 // when it and this node last heard each other
-	fitSince    int64 // since when it has been continuously up and fit
-	exited      bool
-	wasDead     bool // it has returned after this controller counted it as dead
+	// ineligible is set if its disk is full or stalled, or it is shutting down. An ineligible node
+	// leads only partitions that no other node can, and gets no new replicas.
+	ineligible bool
 	// ineligibleUntil is when the last ReportIneligible expires.
 	ineligibleUntil int64
 	// clockSkewedUntil is the same for the last ReportClockSkewed.
 	clockSkewedUntil int64
+
+	arrivals int   // peer.arrivals at the last Step
+	fitSince int64 // since when it has been continuously up and fit
+	wasDead  bool  // this controller has counted it as dead
 	// shards is empty until the node has been late to start an epoch.
 	shards []shardActivity
 }
 
-// Heartbeat records a report from any node, including this one.
-func (c *Controller) Heartbeat(r NodeStatus, now int64) {
-	n := c.nodes[r.Node]
-	if n == nil {
-		n = &node{lastContact: c.startedAt - int64(nodeTimeout)}
-		c.nodes[r.Node] = n
+// observe updates the records of this node and of those in Peers. It begins each Step.
+func (c *Controller) observe(now int64) {
+	c.observeNode(c.self, 0, now)
+	for id, p := range c.peers.nodes {
+		c.observeNode(id, p.arrivals, now)
 	}
-	if !c.alive(r.Node, now) {
-		n.fitSince, n.wasDead = now, c.dead(r.Node, now)
+}
+
+func (c *Controller) observeNode(id core.NodeID, arrivals int, now int64) {
+	if c.nodes[id] == nil {
+		c.nodes[id] = &node{fitSince: now}
 	}
-	n.NodeStatus, n.lastReport = r, now
-	if n.Ineligible = n.Ineligible || now < n.ineligibleUntil; c.avoidsLeadership(r.Node, now) {
+	n := c.nodes[id]
+	arrived := arrivals != n.arrivals
+	n.arrivals, n.ineligible = arrivals, now < n.ineligibleUntil
+	if arrived || c.avoidsLeadership(id, now) || slices.Contains(c.Failed, id) {
 		n.fitSince = now
 	}
-	if r.Node == c.self || slices.Contains(r.Heard, c.self) {
-		n.lastContact, n.exited = now, false
-		delete(c.Downtime, r.Node)
+	if c.peers.Exited(id) || arrived && c.waitedForReports(now) {
+		n.wasDead = true
+	}
+	if c.alive(id) {
+		delete(c.Downtime, id)
 	}
 }
 
-// NodeExited reports that a node's process has exited: its connections are closed and nothing
-// listens at its address. The node counts as dead without a timeout.
-func (c *Controller) NodeExited(id core.NodeID) {
-	if c.nodes[id] == nil {
-		c.nodes[id] = &node{}
-	}
-	c.nodes[id].exited = true
-}
-
-// Paused reports that this node did not run for the given time, which ended now. It could not hear
-// other nodes then, so that time does not count toward their timeouts.
-func (c *Controller) Paused(nanos, now int64) {
-	for _, n := range c.nodes {
-		n.lastReport, n.lastContact = min(now, n.lastReport+nanos), min(now, n.lastContact+nanos)
-	}
-}
+// waitedForReports reports whether this controller has given all nodes time to report.
+func (c *Controller) waitedForReports(now int64) bool { return now-c.startedAt >= int64(nodeTimeout) }
 
 // alive reports whether a node is known to be up and in contact with this one.
-func (c *Controller) alive(id core.NodeID, now int64) bool {
-	n := c.nodes[id]
-	return n != nil && !n.exited && now-n.lastContact < int64(nodeTimeout)
+func (c *Controller) alive(id core.NodeID) bool {
+	return id == c.self || c.peers.inContact(id)
 }
 
-// dead reports whether a node counts as down. A new controller first gives nodes time to report.
+// dead reports whether a node counts as down.
 func (c *Controller) dead(id core.NodeID, now int64) bool {
-	n := c.nodes[id]
-	if n != nil && n.exited {
-		return true
-	}
-	return !c.alive(id, now) && now-c.startedAt >= int64(nodeTimeout)
+	return c.peers.Exited(id) || !c.alive(id) && c.waitedForReports(now)
 }
 
 // responsive reports whether a node can take part in an election.
-func (c *Controller) responsive(id core.NodeID, now int64) bool {
-	return c.alive(id, now) && !slices.Contains(c.Failed, id)
+func (c *Controller) responsive(id core.NodeID) bool {
+	return c.alive(id) && !slices.Contains(c.Failed, id)
 }
 
 // gone reports whether a node's leaders must be replaced.
@@ -95,24 +74,28 @@ func (c *Controller) gone(id core.NodeID, now int64) bool {
 
 // healthy reports whether a node has been up and fit long enough to take over others' work.
 func (c *Controller) healthy(id core.NodeID, now int64) bool {
-	return c.alive(id, now) && !c.avoidsLeadership(id, now) &&
+	return c.alive(id) && !c.avoidsLeadership(id, now) &&
 		now-c.nodes[id].fitSince >= int64(healthyAfter)
 }
 
 // reachesMajority reports whether a node has two-way contact with a majority of the listed nodes.
 // If the node is in the list, it counts too.
-func (c *Controller) reachesMajority(id core.NodeID, others []core.NodeID, now int64) bool {
+func (c *Controller) reachesMajority(id core.NodeID, others []core.NodeID) bool {
 	count := 0
 	for _, other := range others {
-		if other == id || c.hears(id, other, now) && c.hears(other, id, now) {
+		if other == id || c.hears(id, other) && c.hears(other, id) {
 			count++
 		}
 	}
 	return 2*count > len(others)
 }
 
-func (c *Controller) hears(id, other core.NodeID, now int64) bool {
-	n := c.nodes[id]
-	return n != nil && !n.exited && !slices.Contains(c.Failed, id) && now-n.lastReport < int64(nodeTimeout) &&
-		slices.Contains(n.Heard, other)
+func (c *Controller) hears(id, other core.NodeID) bool {
+	switch {
+	case slices.Contains(c.Failed, id):
+		return false
+	case id == c.self:
+		return !c.peers.Down(other)
+	}
+	return !c.peers.Exited(id) && c.peers.Hears(id, other)
 }

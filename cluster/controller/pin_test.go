@@ -21,7 +21,7 @@ func TestThePreferredLeaderTakesOver(t *testing.T) {
 	w.until(100, "node 3 leads after the reassignment", ledBy3)
 
 	w.nodes[3].end()
-	w.c.NodeExited(3)
+	w.c.peers.NodeExited(3)
 	w.until(10, "every partition is led", w.served)
 	w.nodes[3].up = true
 	w.until(healthy, "node 3 leads after its restart", ledBy3)

@@ -45,7 +45,7 @@ func (c *Controller) startPlanning(now int64, m *cluster.Metadata) {
 		return
 	}
 	p := &planning{now: now, m: m.Clone(), overdue: c.CommandsPending,
-		status: &Controller{self: c.self, startedAt: c.startedAt, lost: c.lost, Usage: maps.Clone(c.Usage),
+		status: &Controller{self: c.self, peers: c.peers.clone(), startedAt: c.startedAt, lost: c.lost, Usage: maps.Clone(c.Usage),
 			barred: c.barred, Demoted: slices.Clone(c.Demoted), nodes: map[core.NodeID]*node{}}}
 	for _, n := range m.Nodes() {
 		if known := c.nodes[n.ID]; known != nil {
@@ -55,7 +55,7 @@ func (c *Controller) startPlanning(now int64, m *cluster.Metadata) {
 		if c.healthy(n.ID, now) {
 			p.healthy = append(p.healthy, n.ID)
 		}
-		p.awaited = p.awaited || !n.IsLeaving() && !c.reporting(n.ID, now, m) && !c.deadForLong(n.ID, now)
+		p.awaited = p.awaited || !n.IsLeaving() && !c.reporting(n.ID, m) && !c.deadForLong(n.ID, now)
 	}
 	if last != nil && last.m.RepinEpoch() != m.RepinEpoch() {
 		c.balancedAt = c.startedAt // rebalance, so that the preferred leader takes over
@@ -90,7 +90,7 @@ func (c *Controller) leaderBalanceDue(now int64, m *cluster.Metadata, healthy []
 	}
 	// A node that returns after dueAt doesn't count, so one that keeps crashing can't prevent balancing.
 	postponed = slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool {
-		return c.alive(n.ID, now) && !n.Draining && !c.healthy(n.ID, now) && c.nodes[n.ID].fitSince < dueAt
+		return c.alive(n.ID) && !n.Draining && !c.healthy(n.ID, now) && c.nodes[n.ID].fitSince < dueAt
 	})
 	return !postponed, postponed
 }
@@ -110,8 +110,8 @@ func (c *Controller) submitPlanning() {
 }
 
 // reporting reports whether a node is alive and has reported its usage.
-func (c *Controller) reporting(id core.NodeID, now int64, m *cluster.Metadata) bool {
-	return c.alive(id, now) && (len(m.Nodes()) == 1 || c.Usage.Covers(m.Node(id)))
+func (c *Controller) reporting(id core.NodeID, m *cluster.Metadata) bool {
+	return c.alive(id) && (len(m.Nodes()) == 1 || c.Usage.Covers(m.Node(id)))
 }
 
 // Run plans the moves. Leaders move in three cases:

@@ -26,7 +26,7 @@ func (c *Controller) findLost(now int64, m *cluster.Metadata, o *Actions) {
 			if lost, downtime = append(lost, n.ID), c.RebuildAfter; !before {
 				o.Lost = append(o.Lost, n.ID)
 			}
-		case before || c.alive(n.ID, now):
+		case before || c.alive(n.ID):
 			if downtime = 0; before || c.RebuildAfter > 0 && n.Downtime >= c.RebuildAfter {
 				o.Commands = append(o.Commands, &cluster.BalanceSet{On: true})
 			}
@@ -48,6 +48,6 @@ func (c *Controller) moves(now int64, m *cluster.Metadata, conditions cluster.Co
 	moves := m.MovesWithout(c.lost, conditions).Moves
 	return slices.DeleteFunc(moves, func(move cluster.Move) bool {
 		return move.Target == nil && slices.ContainsFunc(move.Voters, lost) &&
-			(!c.alive(move.Leader, now) || !c.reachesMajority(move.Leader, move.Voters, now))
+			(!c.alive(move.Leader) || !c.reachesMajority(move.Leader, move.Voters))
 	})
 }

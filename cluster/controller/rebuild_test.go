@@ -40,7 +40,7 @@ func TestReplicasOfALostNodeAreRebuilt(t *testing.T) {
 func TestANewControllerContinuesTheRebuildTimeout(t *testing.T) {
 	w := steady(t, 5)
 	w.nodes[4].end()
-	w.c = New(1, w.now)
+	w.c = New(1, &Peers{}, w.now)
 	w.c.RebuildAfter = time.Hour
 	w.c.Downtime = map[core.NodeID]time.Duration{4: time.Hour - 10*time.Second, 5: time.Hour}
 	for range 50 {
@@ -65,7 +65,7 @@ func TestTheMetadataRemembersADowntimeAndARebuild(t *testing.T) {
 		if err := w.m.Restore(w.m.AppendSnapshot(nil)); err != nil {
 			t.Fatal(err)
 		}
-		w.c = New(1, w.now)
+		w.c = New(1, &Peers{}, w.now)
 		w.c.RebuildAfter = 20 * time.Second
 		w.c.Downtime = map[core.NodeID]time.Duration{4: w.m.Node(4).Downtime}
 		for range steps {

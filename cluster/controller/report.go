@@ -138,7 +138,7 @@ func parseReport(b []byte) Report {
 
 // HandleReports handles the reports from a node's shard.
 func (c *Controller) HandleReports(from core.NodeID, reports []Report, now int64) {
-	sender := cmp.Or(c.nodes[from], &node{}) // a node's status is ignored until its first heartbeat
+	sender := cmp.Or(c.nodes[from], &node{}) // a node's status is ignored until a Step has seen it
 	for _, n := range reports {
 		epoch := Epoch{Partition: n.Partition, Epoch: n.Epoch}
 		if s := c.shard(from, n.Partition); s != nil && n.Partition != 0 {
@@ -154,7 +154,7 @@ func (c *Controller) HandleReports(from core.NodeID, reports []Report, now int64
 		case ReportTransferReady:
 			c.transfersReady = append(c.transfersReady, Transfer{epoch, n.Node})
 		case ReportIneligible:
-			sender.Ineligible, sender.ineligibleUntil = true, now+ineligibleTTL
+			sender.ineligible, sender.ineligibleUntil = true, now+ineligibleTTL
 		case ReportClockSkewed:
 			sender.clockSkewedUntil = now + ineligibleTTL // it still gets replicas, which don't depend on its clock
 		case ReportHasMissing:

@@ -67,7 +67,7 @@ func TestOverdueEpoch(t *testing.T) {
 		var commands []cluster.Command
 		for now := int64(0); now < 3*int64(activationTimeout) && commands == nil; now += stepTime {
 			for _, node := range p.Voters {
-				w.c.Heartbeat(NodeStatus{Node: node, Heard: p.Voters}, now)
+				w.c.heartbeat(node, p.Voters, now)
 			}
 			orders := w.c.Step(now, w.m)
 			commands = orders.Commands

@@ -29,9 +29,9 @@ func afterRestart(t *testing.T, newController bool) *world {
 	w := steady(t, 3)
 	w.leaderMoves(2 * healthyAfter)
 	if w.nodes[3].end(); newController {
-		w.c = New(2, w.now)
+		w.c = New(2, &Peers{}, w.now)
 	}
-	w.c.NodeExited(3)
+	w.c.peers.NodeExited(3)
 	w.until(50, "every partition is led", w.served)
 	w.leadBy(1)
 	w.leaderMoves(10 * time.Second)
@@ -56,7 +56,7 @@ func TestNodeThatKeepsCrashingDoesNotPreventBalancing(t *testing.T) {
 	w := afterRestart(t, false)
 	for range 2 {
 		w.leaderMoves(healthyAfter - 3*time.Second)
-		w.c.NodeExited(3)
+		w.c.peers.NodeExited(3)
 	}
 	if led := w.m.Node(2).Leaders; led != 15 {
 		t.Errorf("node 2 leads %d partitions, want 15", led)

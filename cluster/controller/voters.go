@@ -56,7 +56,7 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 		var next *cluster.Node
 		for i := range nodes {
 			n := &nodes[i]
-			if !slices.Contains(voters, n.ID) && !n.IsLeaving() && c.alive(n.ID, now) &&
+			if !slices.Contains(voters, n.ID) && !n.IsLeaving() && c.alive(n.ID) &&
 				(next == nil || racks(n.Rack) < racks(next.Rack)) {
 				next = n
 			}
@@ -105,9 +105,5 @@ func (c *Controller) deadForLong(id core.NodeID, now int64) bool {
 // deadFor reports whether a node has been down for at least the given time. A new controller starts
 // counting at 0.
 func (c *Controller) deadFor(id core.NodeID, now int64, least time.Duration) bool {
-	n, last := c.nodes[id], c.startedAt
-	if n != nil {
-		last = max(last, n.lastContact)
-	}
-	return c.dead(id, now) && now-last >= int64(least)
+	return c.dead(id, now) && now-c.startedAt >= int64(least) && !c.peers.contactWithin(id, least)
 }

@@ -30,7 +30,7 @@ func TestFiveNodesGetFiveVoters(t *testing.T) {
 func TestBootstrapNodeKeepsItsVoteUntilItHasRegistered(t *testing.T) {
 	w := newWorld(t, 1, 0)
 	w.apply(&cluster.NodeStart{Node: 2, DirectoryID: [16]byte{2}, Start: 1, Level: core.LevelFloor})
-	w.c.Heartbeat(NodeStatus{Node: 2, Heard: []core.NodeID{1}}, w.now)
+	w.c.heartbeat(2, []core.NodeID{1}, w.now)
 	if vote, _ := w.c.Members(w.now, w.m, w.voters, nil); !slices.Equal(vote, []core.NodeID{1}) {
 		t.Errorf("the voters are %v, want node 1", vote)
 	}

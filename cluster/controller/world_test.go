@@ -54,7 +54,7 @@ func newWorld(t testing.TB, seed uint64, nodes int) *world {
 	for range nodes {
 		w.join()
 	}
-	w.c, w.voters = New(1, w.now), []core.NodeID{1}
+	w.c, w.voters = New(1, &Peers{}, w.now), []core.NodeID{1}
 	return w
 }
 
@@ -127,15 +127,19 @@ func (w *world) step() {
 		}
 	}
 	w.commands = nil
+	w.c.peers.Advance(w.now)
 	for _, n := range w.nodes[1:] {
 		if n.up && w.hears(w.c.self, n.id) {
-			r := NodeStatus{Node: n.id, Ineligible: n.ineligible}
+			var heard []core.NodeID
 			for _, o := range w.nodes[1:] {
 				if o != n && w.hears(n.id, o.id) {
-					r.Heard = append(r.Heard, o.id)
+					heard = append(heard, o.id)
 				}
 			}
-			w.c.Heartbeat(r, w.now)
+			w.c.heartbeat(n.id, heard, w.now)
+			if n.ineligible {
+				w.c.HandleReports(n.id, []Report{{Kind: ReportIneligible}}, w.now)
+			}
 		}
 	}
 	if !w.holdsUsage {
@@ -262,6 +266,13 @@ func (w *world) until(steps int, what string,
 
 func (w *world) served(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 	return w.serves(id, a) && a.Active
+}
+
+// heartbeat delivers a node's heartbeat. A node sends none to itself.
+func (c *Controller) heartbeat(from core.NodeID, hears []core.NodeID, now int64) {
+	if c.peers.Advance(now); from != c.self {
+		c.peers.Heartbeat(c.self, from, hears)
+	}
 }
 
 // report delivers a leader's report. It has no sender, so it doesn't count as a shard's sign of life.

@@ -90,7 +90,7 @@ func (rn *raftNode) proposeRaise() {
 // migrationWaitReason explains why a node that has no leader can't migrate.
 func (rn *raftNode) migrationWaitReason() string {
 	return fmt.Sprintf("the data is at feature level %d, so this upgrade needs a full restart: stop every node of the earlier release, and start it with this one. A majority of the metadata voters %v must be upgraded; this node is connected to %v",
-		rn.service.migration.from, rn.group.Members().Voters, rn.liveNodes())
+		rn.service.migration.from, rn.group.Members().Voters, rn.peers.Up())
 }
 
 // checkJoinedLevel returns an error if a new node has joined a cluster that is below core.LevelFloor.

@@ -36,7 +36,7 @@ func (rn *raftNode) hearsQuorum() bool {
 	}
 	voters, heard := rn.group.Members().Voters, 0
 	for _, node := range voters {
-		if node == rn.shard.Options.Rules.Node || !rn.down(node) && !rn.isSilent(node) {
+		if node == rn.shard.Options.Rules.Node || !rn.peers.Down(node) && !rn.isSilent(node) {
 			heard++
 		}
 	}

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"encoding/binary"
-	"maps"
 	"slices"
 	"time"
 
@@ -20,9 +19,6 @@ import (
 // because a new cluster depends on the node that bootstrapped it until the others become voters.
 const membershipInterval = tickInterval
 
-// turnGapMax is how much of the time between two turns counts toward other nodes' timeouts.
-const turnGapMax = int64(3 * tickInterval)
-
 // control is the Raft node's state for choosing partition leaders.
 type control struct {
 	controller        *controller.Controller // while this node leads
@@ -30,14 +26,11 @@ type control struct {
 	stepDue           bool
 	inFlight          map[consensus.Token]bool // the commands of its last step
 	membershipCheckAt int64
-	ranAt             int64 // the time of the last turn
 
-	lastHeard    map[core.NodeID]int64         // when each node was last heard from
-	startedAt    map[core.NodeID]int64         // when each running node's last startup was applied
-	peersHeardBy map[core.NodeID][]core.NodeID // the peers that each node last reported hearing
-	exited       map[core.NodeID]bool          // nodes whose process is known to have exited
-	downtimes    downtimes
-	verdict      *mail.Verdict // the last one that was acted on
+	peers     controller.Peers
+	startedAt map[core.NodeID]int64 // when each running node's last startup was applied
+	downtimes downtimes
+	verdict   *mail.Verdict // the last one that was acted on
 
 	loggedDown []core.NodeID   // nodes that the log has reported as down
 	silent     []mail.LostNode // as last published
@@ -46,12 +39,9 @@ type control struct {
 // handleHeartbeat records that a node is alive.
 func (rn *raftNode) handleHeartbeat(r *mail.Message) {
 	node, now, hears := r.From.Node, rn.shard.Now, parseNodeIDs(r.Body)
-	rn.lastHeard[node], rn.peersHeardBy[node] = now, hears
-	delete(rn.exited, node)
+	rn.peers.Advance(now)
+	rn.peers.Heartbeat(rn.shard.Options.Rules.Node, node, hears)
 	rn.downtimes.heartbeat(node, hears, now, rn.group != nil && rn.group.Status().Leader != 0)
-	if rn.controller != nil {
-		rn.controller.Heartbeat(controller.NodeStatus{Node: node, Heard: hears}, now)
-	}
 }
 
 func parseNodeIDs(b []byte) []core.NodeID {
@@ -64,37 +54,13 @@ func parseNodeIDs(b []byte) []core.NodeID {
 
 // handleNodeExit marks a node as down immediately, without waiting for a timeout.
 func (rn *raftNode) handleNodeExit(node core.NodeID) {
-	delete(rn.lastHeard, node)
+	rn.peers.NodeExited(node)
 	delete(rn.startedAt, node)
-	rn.exited[node], rn.stepDue = true, true
+	rn.stepDue = true
 	rn.shard.Ports.SetExited(node, rn.shard.Now)
 	if rn.group != nil {
 		rn.group.LeaderDied(node)
 	}
-	if rn.controller != nil {
-		rn.controller.NodeExited(node)
-	}
-}
-
-// skipPause keeps a pause of this process, or of its machine, from counting as silence of the other
-// nodes. The controller would otherwise take their leaderships and cancel replica moves to them.
-func (rn *raftNode) skipPause() {
-	now := rn.shard.Now
-	pause := now - rn.ranAt - turnGapMax
-	if rn.ranAt = now; pause <= 0 {
-		return
-	}
-	for node, at := range rn.lastHeard {
-		rn.lastHeard[node] = min(now, at+pause)
-	}
-	if rn.controller != nil {
-		rn.controller.Paused(pause, now)
-	}
-}
-
-// liveNodes returns the other nodes that were heard from recently, in ascending order.
-func (rn *raftNode) liveNodes() []core.NodeID {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(rn.lastHeard)), rn.down)
 }
 
 // publishUnreachable tells client sessions which nodes are down, so that clients are not sent to
@@ -107,8 +73,8 @@ func (rn *raftNode) publishUnreachable() {
 	}
 	var unreachable []core.NodeID
 	for _, b := range view.Brokers() {
-		if at, heard := rn.lastHeard[b.ID]; b.ID != rn.shard.Options.Rules.Node &&
-			(!heard || rn.shard.Now-at >= 2*int64(peerTimeout)) && !rn.servesBeyondCutLink(b.ID) {
+		if b.ID != rn.shard.Options.Rules.Node && !rn.peers.HeardWithin(b.ID, 2*peerTimeout) &&
+			!rn.servesBeyondCutLink(b.ID) {
 			unreachable = append(unreachable, b.ID)
 		}
 	}
@@ -128,21 +94,19 @@ func (rn *raftNode) servesBeyondCutLink(node core.NodeID) bool {
 	if !slices.Contains(members.Failures.CutLinks(), node) || rn.group == nil {
 		return false
 	}
-	leader := rn.group.Status().Leader
-	return !rn.down(leader) && slices.Contains(rn.peersHeardBy[leader], node)
+	return rn.peers.Hears(rn.group.Status().Leader, node)
 }
 
 // logLiveness logs when a previously reachable node goes down, and when it comes back.
 func (rn *raftNode) logLiveness(unreachable []core.NodeID) {
 	for _, node := range unreachable {
-		_, heard := rn.lastHeard[node]
-		if (heard || rn.exited[node]) && !slices.Contains(rn.loggedDown, node) {
+		if (rn.peers.Heard(node) || rn.peers.Exited(node)) && !slices.Contains(rn.loggedDown, node) {
 			rn.loggedDown = append(rn.loggedDown, node)
 			rn.shard.Ports.Log.Info("another node is down", "peer", node)
 		}
 	}
 	rn.loggedDown = slices.DeleteFunc(rn.loggedDown, func(node core.NodeID) bool {
-		back := !rn.down(node)
+		back := !rn.peers.Down(node)
 		if back {
 			rn.shard.Ports.Log.Info("another node is up again", "peer", node)
 		}
@@ -198,7 +162,6 @@ func (rn *raftNode) runController() {
 	rn.stepDue = false
 	rn.controller.Failed = rn.verdict.Failed
 	rn.controller.Demoted = slices.Clone(rn.demoted())
-	rn.controller.Heartbeat(controller.NodeStatus{Node: own, Heard: rn.liveNodes()}, now)
 	rn.controller.CommandsPending = rn.group.HasUnapplied()
 	rn.execute(rn.controller.Step(now, rn.service.state))
 	if now >= rn.membershipCheckAt {
@@ -212,16 +175,10 @@ func (rn *raftNode) runController() {
 }
 
 func (rn *raftNode) startController(term core.Term) {
-	rn.controller = controller.New(rn.shard.Options.Rules.Node, rn.shard.Now)
+	rn.controller = controller.New(rn.shard.Options.Rules.Node, &rn.peers, rn.shard.Now)
 	rn.controller.RebuildAfter = rn.shard.Options.Cluster.RebuildAfter
 	rn.controller.Usage, rn.controller.Workers = rn.shard.Options.Rules.Usage, rn.shard.Ports.Workers
 	rn.term, rn.stepDue, rn.inFlight = term, true, make(map[consensus.Token]bool)
-	for node, at := range rn.lastHeard {
-		rn.controller.Heartbeat(controller.NodeStatus{Node: node, Heard: rn.peersHeardBy[node]}, at)
-	}
-	for node := range rn.exited {
-		rn.controller.NodeExited(node)
-	}
 	rn.controller.Downtime = make(map[core.NodeID]time.Duration)
 	for _, n := range rn.service.state.Nodes() {
 		rn.controller.Downtime[n.ID] = max(rn.downtimes.of(n.ID), n.Downtime)
@@ -297,7 +254,7 @@ func (rn *raftNode) handOver() bool {
 }
 
 func (rn *raftNode) handOverTo(node core.NodeID) bool {
-	if rn.down(node) || !rn.mayControl(node) {
+	if rn.peers.Down(node) || !rn.mayControl(node) {
 		return false
 	}
 	rn.group.TransferLeadership(node)
@@ -313,10 +270,4 @@ func (rn *raftNode) offerToUpload() {
 	if rn.group != nil && rn.mayControl(rn.shard.Options.Rules.Node) {
 		rn.forwardReport(controller.Report{Kind: controller.ReportReachesBucket}.Append(nil))
 	}
-}
-
-// down reports whether another node has not been heard from recently.
-func (rn *raftNode) down(node core.NodeID) bool {
-	at, heard := rn.lastHeard[node]
-	return !heard || rn.shard.Now-at >= int64(peerTimeout)
 }

@@ -28,7 +28,7 @@ func (rn *raftNode) checkHealth() {
 	rn.monitor.IgnoreDistance = !rn.shard.Options.Cluster.DemoteSlowNodes
 	before := rn.monitor.Verdict().Cause
 	if rn.monitor.Tick(now, len(nodes)) {
-		for _, node := range rn.liveNodes() {
+		for _, node := range rn.peers.Up() {
 			rn.shard.SendMessage(&mail.Message{Kind: mail.MessageReplicaReport, From: rn.shard.Address(),
 				To: rn.shard.AddressAt(node, core.MetadataPartition), Body: rn.monitor.Report(node, now)})
 		}

@@ -25,9 +25,7 @@ func (rn *raftNode) awaitPropagation(c *change, epoch uint64) {
 // mayHaveClients reports whether another node may be serving. Right after it has started, clients
 // can arrive before the first heartbeat does.
 func (rn *raftNode) mayHaveClients(node core.NodeID) bool {
-	recent := func(times map[core.NodeID]int64) bool {
-		at, known := times[node]
-		return known && rn.shard.Now-at < int64(peerTimeout)
-	}
-	return node != rn.shard.Options.Rules.Node && (recent(rn.lastHeard) || recent(rn.startedAt))
+	startedAt, started := rn.startedAt[node]
+	justStarted := started && rn.shard.Now-startedAt < int64(peerTimeout)
+	return node != rn.shard.Options.Rules.Node && (justStarted || !rn.peers.Down(node))
 }

@@ -36,9 +36,8 @@ func (rn *raftNode) publishSilent() {
 // node that is down covers a cluster in which the failure detector is off. A node that has sent no heartbeat yet
 // counts only if there is no controller either, because this one may just have started.
 func (rn *raftNode) isSilent(node core.NodeID) bool {
-	_, heard := rn.lastHeard[node] // not since its exit
-	expected := heard || rn.stale == staleCluster && !rn.exited[node]
+	expected := rn.peers.Heard(node) || rn.stale == staleCluster && !rn.peers.Exited(node)
 	verdict := rn.shard.Ports.Members.Failures.Verdict()
 	return expected && node != rn.shard.Options.Rules.Node &&
-		(slices.Contains(verdict.Silent, node) || slices.Contains(verdict.Lost, node) || rn.down(node))
+		(slices.Contains(verdict.Silent, node) || slices.Contains(verdict.Lost, node) || rn.peers.Down(node))
 }

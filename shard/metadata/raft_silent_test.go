@@ -17,7 +17,8 @@ func TestNodesThatWereNeverHeardAreSilentWithoutAController(t *testing.T) {
 	views.Failures.SetVerdict(&link.Verdict{})
 	shard.Ports.Members, shard.Ports.SetSilent, shard.Options.Rules.Node = views, views.SetSilent, 1
 	rn := &raftNode{shard: shard}
-	rn.stale, rn.exited = staleCluster, map[core.NodeID]bool{2: true}
+	rn.stale = staleCluster
+	rn.peers.NodeExited(2)
 	if rn.publishSilent(); !slices.Equal(views.Silent(), []mail.LostNode{{Node: 3}}) {
 		t.Errorf("the silent nodes are %v, want node 3, because node 2 has exited", views.Silent())
 	}
@@ -27,23 +28,25 @@ func TestSilentNodesAreThoseThatMayStillBeRunning(t *testing.T) {
 	const now = 10 * int64(peerTimeout)
 	both := []core.NodeID{2, 3}
 	for name, c := range map[string]struct {
-		heard   map[core.NodeID]int64
-		verdict link.Verdict
-		want    []core.NodeID
+		heard, expired []core.NodeID
+		verdict        link.Verdict
+		want           []core.NodeID
 	}{
-		"all are heard":              {map[core.NodeID]int64{2: now, 3: now}, link.Verdict{}, nil},
-		"this node has just started": {nil, link.Verdict{}, nil},
-		"one is silent":              {map[core.NodeID]int64{2: now, 3: now}, link.Verdict{Silent: both[1:]}, both[1:]},
-		"neither hears this node":    {map[core.NodeID]int64{2: now, 3: now}, link.Verdict{Lost: both}, both},
-		"one has exited":             {map[core.NodeID]int64{3: now}, link.Verdict{Silent: both, Lost: both}, both[1:]},
-		"the detector is off":        {map[core.NodeID]int64{2: 0, 3: 0}, link.Verdict{}, both},
+		"all are heard":              {both, nil, link.Verdict{}, nil},
+		"this node has just started": {nil, nil, link.Verdict{}, nil},
+		"one is silent":              {both, nil, link.Verdict{Silent: both[1:]}, both[1:]},
+		"neither hears this node":    {both, nil, link.Verdict{Lost: both}, both},
+		"one has exited":             {both[1:], nil, link.Verdict{Silent: both, Lost: both}, both[1:]},
+		"the detector is off":        {nil, both, link.Verdict{}, both},
 	} {
 		shard, views := &port.Shard{}, &mail.Views{}
 		views.Publish(threeBrokers{})
 		views.Failures.SetVerdict(&c.verdict)
 		shard.Ports.Members, shard.Ports.SetSilent, shard.Options.Rules.Node = views, views.SetSilent, 1
 		rn := &raftNode{shard: shard}
-		rn.lastHeard = c.heard
+		rn.hear(c.expired...)
+		rn.awaitTimeout()
+		rn.hear(c.heard...)
 		var want []mail.LostNode
 		for _, node := range c.want {
 			want = append(want, mail.LostNode{Node: node, At: now})
@@ -54,7 +57,7 @@ func TestSilentNodesAreThoseThatMayStillBeRunning(t *testing.T) {
 			}
 		}
 
-		rn.lastHeard = map[core.NodeID]int64{2: now, 3: now}
+		rn.hear(both...)
 		views.Failures.SetVerdict(&link.Verdict{})
 		if rn.publishSilent(); len(views.Silent()) > 0 {
 			t.Errorf("%s: the nodes %v are still silent after contact has returned", name, views.Silent())

@@ -31,10 +31,9 @@ func (rn *raftNode) open() error {
 		return nil
 	}
 	rn.startedAt = make(map[core.NodeID]int64)
-	rn.proposed, rn.lastHeard = make(map[consensus.Token]*change), make(map[core.NodeID]int64)
-	rn.peersHeardBy, rn.exited = make(map[core.NodeID][]core.NodeID), make(map[core.NodeID]bool)
+	rn.proposed = make(map[consensus.Token]*change)
 	rn.startCount++
-	options.Rules.Down, options.Rules.Usage = rn.down, cluster.Usage{}
+	options.Rules.Down, options.Rules.Usage = rn.peers.Down, cluster.Usage{}
 	options.Rules.Slow = rn.isDemoted
 	switch {
 	case rn.persisted.Snapshot.Index > 0:

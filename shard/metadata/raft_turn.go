@@ -32,7 +32,7 @@ func (rn *raftNode) Expire() {
 		return
 	}
 	rn.shard.Wheel.Arm(&rn.timer, rn, rn.shard.Now+int64(tickInterval))
-	rn.skipPause()
+	rn.peers.Advance(rn.shard.Now)
 	if rn.mustForce() {
 		rn.force()
 	}
@@ -82,12 +82,12 @@ func (rn *raftNode) waitReason() string {
 		return "this node has not joined a cluster yet, and some of cluster.seeds are unreachable"
 	case rn.group.Status().Leader == 0 && rn.distrusted():
 		return fmt.Sprintf("this node's data directory is a copy, so it waits up to 5 minutes for all of the metadata voters %v; it is connected to %v. If addresses have changed, list the new ones in cluster.seeds",
-			rn.group.Members().Voters, rn.liveNodes())
+			rn.group.Members().Voters, rn.peers.Up())
 	case rn.group.Status().Leader == 0 && rn.service.Migrating():
 		return rn.migrationWaitReason()
 	case rn.group.Status().Leader == 0:
 		return fmt.Sprintf("a majority of the metadata voters %v must be up; this node is connected to %v. If addresses have changed, list the new ones in cluster.seeds",
-			rn.group.Members().Voters, rn.liveNodes())
+			rn.group.Members().Voters, rn.peers.Up())
 	case !rn.registered():
 		return "the cluster has not registered this node yet"
 	case rn.awaitsAdoption():
@@ -218,7 +218,7 @@ func (rn *raftNode) run() {
 	if rn.shard.Stopping {
 		return
 	}
-	rn.skipPause()
+	rn.peers.Advance(rn.shard.Now)
 	rn.flushLog()
 	if rn.group != nil {
 		rn.followVerdict()
