@@ -38,7 +38,7 @@ type replicaRole struct {
 	drainedEpoch, proposedEpoch         core.Term
 	epochMin                            core.Term
 	corruptTransferAt, takeoverDeadline int64
-	missingOffer                        missingOffer
+	missingOffer                        handoverBackoff
 	traffic                             traffic
 }
 

@@ -52,8 +52,8 @@ type localReplica struct {
 	corruptTransferAt int64     // monotonic; earliest next leadership transfer because of corruption
 	handOverEpoch     core.Term // the last epoch in which it waited for a replica with the whole state
 	declinedEpoch     core.Term // the last epoch in which it declined a transfer to a corrupt replica
-	missingOffer      missingOffer
-	unreadable        unreadableHandover
+	missingOffer      handoverBackoff
+	unreadable        handoverBackoff
 	moveReports       moveReports
 	traffic           traffic
 

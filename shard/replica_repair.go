@@ -15,8 +15,6 @@ const (
 	// corruptTransferInterval is how often a leader with a corrupt log tries to transfer its
 	// leadership. Each attempt delays the partition's requests.
 	corruptTransferInterval = int64(10 * time.Second)
-	// missingDoublingsMax limits the backoff in offerMissing to about an hour.
-	missingDoublingsMax = 6
 )
 
 // transferCorrupt transfers leadership of the partitions whose logs are corrupt here. Consumers
@@ -36,7 +34,8 @@ func (s *replicas) transferCorrupt() {
 
 // offerMissing makes the followers that have records which the bucket lacks ask for the leadership. A
 // new leader uploads those records at once. A follower waits for one check in each epoch, which gives
-// that epoch's leader the time to do the same.
+// that epoch's leader the time to do the same. Two followers that both fail to upload the records take
+// turns less and less often.
 func (s *replicas) offerMissing() {
 	m := s.machine
 	interval := int64(m.Options.Remote.CheckInterval)
@@ -48,25 +47,13 @@ func (s *replicas) offerMissing() {
 		if r == nil || r.log == nil || r.isAssignedLeader() || !r.applied.Tiered() {
 			continue
 		}
-		switch offer := &r.missingOffer; {
-		case !r.applied.Log.HasMissingRecords():
-			*offer = missingOffer{}
-		case offer.epoch != r.assignment.Epoch:
-			// Two followers that both fail to upload the records take turns less and less often.
-			offer.epoch, offer.at = r.assignment.Epoch, m.Now+interval<<min(offer.count, missingDoublingsMax)
-			offer.count++
-		case m.Now >= offer.at:
+		if !r.applied.Log.HasMissingRecords() {
+			r.missingOffer = handoverBackoff{}
+		} else if epoch := r.assignment.Epoch; r.missingOffer.due(epoch, m.Now, interval, 0) {
 			s.queueReport(controller.Report{Kind: controller.ReportHasMissing, Partition: r.applied.ID,
-				Epoch: core.LeaderEpoch(offer.epoch)})
+				Epoch: core.LeaderEpoch(epoch)})
 		}
 	}
-}
-
-// missingOffer is a follower's progress in offerMissing.
-type missingOffer struct {
-	epoch core.Term // in which it has noticed the records, or 0
-	at    int64     // monotonic; when it starts to ask
-	count int       // of the epochs in which it has noticed them
 }
 
 func (r *localReplica) corrupt() bool { return r.log.CorruptOn(r.machine().Options.Rules.Node) }

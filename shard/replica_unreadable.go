@@ -13,33 +13,11 @@ import (
 // It can't know whether its successor's disk is any better. Its wait therefore doubles each time that
 // the leadership returns and its reads still fail.
 
-// unreadableHandover is a replica's progress in handing over an unreadable log. Its times are monotonic.
-type unreadableHandover struct {
-	epoch    core.Term // the last one in which its reads have kept failing
-	wait     int64     // in that epoch, from the first error
-	at       int64     // when the wait ends
-	failedAt int64
-}
-
-// due records that reads keep failing in an epoch, and reports whether the leader has waited long enough.
-func (h *unreadableHandover) due(epoch core.Term, now int64) bool {
-	if epoch != h.epoch {
-		// If all replicas fail, each of the others leads for up to twice as long before this one's next turn.
-		if returned := now-h.failedAt < 2*core.ReplicasMax*h.wait; returned {
-			h.wait *= 2
-		} else {
-			h.wait = corruptTransferInterval
-		}
-		h.epoch, h.at = epoch, now+h.wait-corruptTransferInterval
-	}
-	h.failedAt = now
-	return now >= h.at
-}
-
 // ReadsFailing transfers the leadership once the reads have failed for long enough.
 func (s *replicas) ReadsFailing(slot replica.Slot, nanos int64) {
 	r, now := s.bySlot[slot], s.machine.Now
-	if r.serving == nil || nanos < corruptTransferInterval || !r.unreadable.due(r.assignment.Epoch, now) ||
+	const firstWait = corruptTransferInterval
+	if r.serving == nil || nanos < firstWait || !r.unreadable.due(r.assignment.Epoch, now, firstWait, firstWait) ||
 		now < r.corruptTransferAt {
 		return
 	}
