@@ -165,7 +165,7 @@ func (m *diskMonitor) waitsForSpace() bool {
 // The third also includes the fsyncs and the writeback that are due. Writeback counts only once the buffers are full,
 // because that rejects appends. Until then, the disk scheduler may be holding it back.
 func (m *diskMonitor) oldestWrites() (awaited, direct, oldest int64) {
-	awaited, direct, oldest = m.journal.waitingSince(), noWait, noWait
+	awaited, direct, oldest = m.journal.checkpointsSince(), noWait, noWait
 	cacheFull := m.tails.cache.overLimit(m.options.CacheBytes)
 	for _, l := range m.logs.active {
 		if w := l.writing.writer; w != nil && w.waiting > 0 && (cacheFull || m.tails.needsBurst(l)) {
@@ -176,25 +176,26 @@ func (m *diskMonitor) oldestWrites() (awaited, direct, oldest int64) {
 			continue
 		}
 		oldest = min(oldest, l.flushDeadline())
-		if r.written == r.count {
+		first := r.first + core.Index(r.written)
+		if l.options.Durability == core.DurabilitySync || l.applier != nil && l.AwaitsMarkerSync() {
+			first = r.first // acks also need the fsync of the frames that are written
+		}
+		if !r.has(first) {
 			continue
 		}
-		unwritten := r.first + core.Index(r.written)
-		awaited = min(awaited, r.at(unwritten).at)
-		if l.writing.bypassIndex >= unwritten {
-			direct = min(direct, r.at(unwritten).at)
+		awaited = min(awaited, r.at(first).at)
+		if l.writing.bypassIndex >= first {
+			direct = min(direct, r.at(first).at)
 		}
 	}
 	return awaited, direct, min(oldest, awaited)
 }
 
-// waitingSince returns since when a commit or a checkpoint has been waiting for the disk, or noWait.
-func (j *journal) waitingSince() int64 {
+// checkpointsSince returns since when the journal has made no progress on its checkpoints, or noWait if it has none.
+func (j *journal) checkpointsSince() int64 {
 	writable := func(w checkpointWrite) bool { return w.log.replica.predecessor == nil }
-	switch {
-	case j.times.commits.running:
-		return j.times.commits.began
-	case slices.ContainsFunc(j.logs.checkpoints, writable):
+	hasCheckpoints := func(g *journalGroup) bool { return len(g.checkpoints) > 0 }
+	if slices.ContainsFunc(j.logs.checkpoints, writable) || slices.ContainsFunc(j.inFlightGroups, hasCheckpoints) {
 		return j.issuedAt
 	}
 	return noWait

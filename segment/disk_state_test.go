@@ -67,6 +67,66 @@ func TestAPauseDuringAWriteIsNoStall(t *testing.T) {
 	}
 }
 
+// stallsWhileSegmentsHang is stallsAfter on a disk whose journal completes an append to the busy log in every step.
+func (r *fixture) stallsWhileSegmentsHang(busy *storeFixtureOwner) time.Duration {
+	const step = 100 * time.Millisecond
+	ops := make([]*core.DiskOp, 64)
+	for passed := step; passed <= 15*time.Second; passed += step {
+		busy.append(1, 10)
+		r.store.Flush(r.clock.mono)
+		for _, op := range ops[:r.driver.Reap(ops)] {
+			if _, toJournal := op.Owner.(*journalGroup); toJournal || op.Lane == core.LaneJournal {
+				r.store.Complete(op)
+			}
+		}
+		if r.stallsAfter(step) != 0 {
+			return passed
+		}
+	}
+	return 0
+}
+
+func TestTheJournalsProgressDoesNotExcuseASegment(t *testing.T) {
+	const large = 600 << 10 // bypasses the journal
+	for name, c := range map[string]struct {
+		failover bool
+		level    core.Durability
+		want     time.Duration
+	}{
+		"a cluster node":            {true, core.DurabilitySync, 2 * time.Second},
+		"a single broker":           {false, core.DurabilitySync, 10 * time.Second},
+		"only its fsync is awaited": {true, core.DurabilityBatch, 2 * time.Second},
+	} {
+		r := newFixture(t, func(o *storeFixtureOptions) { o.store.Failover = c.failover })
+		logs := r.serve(2, 3)
+		logs[0].append(1, large) // creates the segment
+		r.settle()
+		r.tick(diskCheckNanos)
+		if logs[0].appendAt(c.level, 1, large); c.level != core.DurabilitySync {
+			r.until("the write", func() bool { return logs[0].log.WrittenIndex() == logs[0].log.LastIndex() })
+			logs[0].append(1, 10)
+		}
+		if got := r.stallsWhileSegmentsHang(logs[1]); got != c.want {
+			t.Errorf("%s: the disk stalled after %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestASlowFsyncThatNoAckNeedsIsNoStall(t *testing.T) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
+		o.store.Failover, o.log.Durability = true, core.DurabilityBatch
+	})
+	o := r.serve(2)[0]
+	o.append(1, 10) // the first write always has an fsync
+	r.settle()
+	o.appendAt(core.DurabilityBatch, 1, 10)
+	r.until("the write", func() bool { return o.log.WrittenIndex() == o.log.LastIndex() })
+	r.store.logs.requestSyncAll(o.log)
+	if got := r.stallsAfter(5 * time.Second); got != 0 || !r.store.journal.syncing {
+		t.Errorf("the disk stalled after %v, and an fsync is running: %t; want no stall during one", got, r.store.journal.syncing)
+	}
+}
+
 // waitingFS runs a function during each open and each read.
 type waitingFS struct {
 	core.FS

@@ -54,7 +54,7 @@ func (r *localReplica) committedEnd() core.Offset {
 // An unreachable voter might have become the leader, and the follower would not notice, because the
 // old leader is still up and simply has nothing to send.
 func (r *localReplica) caughtUp() bool {
-	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping && r.machine().Store.DiskState() == segment.DiskWorking &&
+	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping && r.machine().Store.DiskState() != segment.DiskStalled &&
 		!slices.ContainsFunc(r.assignment.Voters[:], func(node core.NodeID) bool {
 			return node != 0 && !r.log.IsReachable(node)
 		})

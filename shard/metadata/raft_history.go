@@ -129,7 +129,8 @@ func (rn *raftNode) announceToken() {
 	}
 }
 
-// tokenPending reports whether the newest durable token is due to be registered.
+// tokenPending reports whether the newest durable token is due to be registered. A migration registers none
+// while the metadata is below core.LevelSafeguards.
 func (rn *raftNode) tokenPending() bool {
 	token, registered := rn.durableHistory.Newest(), rn.registeredToken()
 	due := token.Value != registered.Value ||
