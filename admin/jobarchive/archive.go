@@ -4,8 +4,6 @@ package jobarchive
 import (
 	"cmp"
 	"context"
-	"errors"
-	"slices"
 
 	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -20,7 +18,6 @@ const archiveBatchBytes = 128 << 10
 type Job struct {
 	Offset int64 // in its topic
 	Page   int64 // a position in the archive from which Read finds it
-	exact  bool  // Page is the job's own position
 }
 
 // Read calls visit for a group's archived jobs from a position on. It returns the position at which to
@@ -32,29 +29,19 @@ func Read(ctx context.Context, p jobstate.Partition, group string, from int64,
 	})
 }
 
-// List is like Read, but transfers no messages unless the broker is older than 0.6.
+// List is like Read, but transfers no messages. Each job's Page is its own position.
 func List(ctx context.Context, p jobstate.Partition, group string, from int64, visit func(Job)) (next, jobs int64, _ error) {
-	return eachPage(ctx, p, group, from, proto.ArchiveViewEntries, func(at int64, page *proto.ExportJobsResponse) error {
+	return eachPage(ctx, p, group, from, proto.ArchiveViewEntries, func(_ int64, page *proto.ExportJobsResponse) error {
 		for _, e := range page.Entries {
-			visit(Job{Offset: e.Offset, Page: e.Position, exact: true})
+			visit(Job{Offset: e.Offset, Page: e.Position})
 		}
-		return eachJob(at, page.Archived, func(job Job, _ *proto.Record) error {
-			visit(job)
-			return nil
-		})
+		return nil
 	})
 }
 
-// Remaining returns the jobs from List that are still at their positions. It returns errors.ErrUnsupported
-// if a broker is older than 0.6.
+// Remaining returns the jobs from List that are still at their positions.
 func Remaining(ctx context.Context, p jobstate.Partition, group string, jobs []Job) (kept []Job, err error) {
-	if slices.ContainsFunc(jobs, func(job Job) bool { return !job.exact }) {
-		return nil, errors.ErrUnsupported
-	}
 	_, _, err = eachPage(ctx, p, group, 0, proto.ArchiveViewSpans, func(_ int64, page *proto.ExportJobsResponse) error {
-		if len(page.Spans) == 0 {
-			return errors.ErrUnsupported
-		}
 		for _, s := range page.Spans {
 			for ; len(jobs) > 0 && jobs[0].Page < s.NextPosition; jobs = jobs[1:] {
 				if jobs[0].Page >= s.BasePosition {

@@ -2,13 +2,10 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -86,9 +83,6 @@ func (m *Mirror) storeAgesOf(ctx context.Context, t *topic, bytesMax int) error 
 		return m.dropAges(ctx, t, "the source is neither Apache Kafka nor PulseMQ, and may keep messages that have old timestamps")
 	}
 	ages, err := m.readAges(ctx, t, base)
-	if base != 0 && errors.Is(err, kerr.InvalidRequest) {
-		return permanent{errOldSource}
-	}
 	if err == nil {
 		_, err = m.confirmMirror(ctx, t)
 	}
@@ -199,15 +193,4 @@ func promotedAges(d *pulsemq.TopicDescription) string {
 		}
 	}
 	return core.PromoteSourceAges(setting(d, keyAges).Value, time.Now().UnixMilli(), ends)
-}
-
-// createWithAges creates a topic that asks for its messages' ages, unless the destination is below feature level 10.
-func (m *Mirror) createWithAges(ctx context.Context, spec pulsemq.TopicSpec) error {
-	spec.Config[keyAges] = core.SourceAgesPending
-	_, err := m.admin.CreateTopic(ctx, spec)
-	if errors.Is(err, pulsemq.ErrInvalidConfig) {
-		delete(spec.Config, keyAges)
-		_, err = m.admin.CreateTopic(ctx, spec)
-	}
-	return err
 }

@@ -47,9 +47,7 @@ func (a *archive) update(ctx context.Context, p jobstate.Partition, group string
 			continue
 		}
 		list.next = next
-		if list.jobs, err = jobarchive.Remaining(ctx, p, group, list.jobs); errors.Is(err, errors.ErrUnsupported) {
-			list = archive{origin: list.origin}
-		} else if err != nil {
+		if list.jobs, err = jobarchive.Remaining(ctx, p, group, list.jobs); err != nil {
 			return err
 		}
 	}

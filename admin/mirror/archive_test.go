@@ -23,29 +23,23 @@ func TestListingAnArchiveReadsOnlyWhatHasChanged(t *testing.T) {
 	state, err := native.Export(s.ctx, "workers")
 	must(t, err)
 	var a archive
-	update := func(oldBroker bool) (bytes int) {
+	update := func() (bytes int) {
 		p := jobstate.Partition{Call: func(ctx context.Context, request func(pulsemq.TopicID) proto.Message, response proto.Message) error {
-			err := native.Call(ctx, func(id pulsemq.TopicID) proto.Message {
-				r := request(id).(*proto.ExportJobsRequest)
-				if oldBroker {
-					r.View = proto.ArchiveViewMessages
-				}
-				return r
-			}, response)
+			err := native.Call(ctx, request, response)
 			bytes += response.Size()
 			return err
 		}}
 		must(t, a.update(s.ctx, p, "workers", state))
 		return bytes
 	}
-	if bytes := update(false); len(a.jobs) != jobs || bytes > 50*jobs {
+	if bytes := update(); len(a.jobs) != jobs || bytes > 50*jobs {
 		t.Errorf("listed %d jobs in %d bytes, want %d without their messages", len(a.jobs), bytes, jobs)
 	}
-	for i, oldBroker := range []bool{false, true, false} {
+	for i := range 3 {
 		offset := int64(3 + 10*i)
 		_, err := s.admin.DiscardDead(s.ctx, "workers", "jobs", 0, offset, offset+1)
 		must(t, err)
-		if bytes := update(oldBroker); i == 0 && bytes > 500 {
+		if bytes := update(); bytes > 500 {
 			t.Errorf("one discard took %d bytes, want no job to be listed again", bytes)
 		}
 		if _, listed := without(a.jobs)[offset]; listed || len(a.jobs) != jobs-1-i {

@@ -122,8 +122,8 @@ func (c *check) standbyFailed(err error, kind, name, action, permission string) 
 	return c.failedAs(c.unavailable(), err, kind, name, action, permission)
 }
 
-// unavailable is the severity of a standby's comparison that needs another permission or a later release.
-// Release 0.7 didn't make these comparisons, so they change the exit code only with Options.Users.
+// unavailable is the severity of a standby's comparison that needs another permission.
+// It changes the exit code only with Options.Users.
 func (c *check) unavailable() Severity {
 	if c.options.Users {
 		return Unchecked

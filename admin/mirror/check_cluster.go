@@ -48,10 +48,6 @@ func (c *check) readDestination(ctx context.Context) {
 	for _, s := range settings {
 		c.here.settings[s.Key] = s.Value
 	}
-	if len(nodes) > 0 && nodes[0].Broker.Level < int(core.LevelOperations) {
-		c.add(Warning, "cluster", "", "The destination is below feature level 10, so it can't store ACLs or the ages of copied messages.",
-			"Upgrade it and run pulsectl upgrade finalize before you start the mirror.")
-	}
 }
 
 // checkBrokers compares the settings of one broker in each cluster.

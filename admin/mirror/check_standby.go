@@ -179,7 +179,7 @@ func (c *check) checkScheduled(ctx context.Context, sources []sourceTopic) {
 	c.standbyFailed(err, "topic", "", action, permission)
 	eachInParallel(parallelMax, topics, func(t *topic) {
 		if at, found := locations[t.name]; found {
-			c.standbyFailed(unlessOld(c.compareScheduled(ctx, t, at)), "topic", t.name, action, permission)
+			c.standbyFailed(c.compareScheduled(ctx, t, at), "topic", t.name, action, permission)
 		} else if err == nil && c.mirrors[t.name] {
 			c.standbyFailed(c.checkOnlyHere(ctx, t), "topic", t.name, action, permission)
 		}

@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,7 +41,7 @@ func (c *check) checkStandbySettings(ctx context.Context) {
 	if err == nil {
 		err = json.Unmarshal(response.Document, &settings)
 	}
-	if errors.Is(err, errCannotDescribe) || c.here.settings == nil || // these have been reported
+	if c.here.settings == nil || // that has been reported
 		c.standbyFailed(err, "cluster", "", "read the source's limits, listeners and identity provider", "operate on the source") {
 		return
 	}

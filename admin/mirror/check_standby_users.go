@@ -19,11 +19,6 @@ func (c *check) checkStandbyUsers(ctx context.Context) {
 	if err == nil {
 		source, err = c.readUsers(ctx, version.broker, true)
 	}
-	if errors.Is(err, errCannotDescribe) {
-		c.add(c.unavailable(), "user", "", "Users, permissions, quotas and most broker settings of a source before release 0.8 are not compared.",
-			"Upgrade the source. Until then, copy its users with pulsectl backup --users-only and pulsectl restore --users-only --match-users.")
-		return
-	}
 	sourceOpen := errors.Is(err, errOpenSource)
 	if !sourceOpen && c.standbyFailed(err, "user", "", "read the source's users", "secure on the source") {
 		return
@@ -106,8 +101,8 @@ func userDifference(c *proto.AccessChange) (kind, name, text string) {
 	return "quota", c.Principal, "The quota differs."
 }
 
-// checkInheritedDenies finds the mirrors that lack a deny that they inherit at the source. Release 0.8 didn't compare
-// that, so it changes the exit code only with Options.Users.
+// checkInheritedDenies finds the mirrors that lack a deny that they inherit at the source.
+// That changes the exit code only with Options.Users.
 func (c *check) checkInheritedDenies(ctx context.Context, broker int32, policy *access.Policy) {
 	const advice = "Add a deny for this topic at the source, or also mirror the topics and groups whose dead.letter.topic it is."
 	var exposed map[string]string

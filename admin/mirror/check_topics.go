@@ -36,7 +36,7 @@ func (c *check) compareTopic(ctx context.Context, t sourceTopic) {
 	c.failed(err, "topic", t.name, "read the topic's settings", "DescribeConfigs on the source's topic")
 	source := settings.values()
 	if _, has := source[keyDeadLetter]; has {
-		c.source.isPulseMQ.Store(true)
+		c.failed(c.source.notePulseMQ(ctx), "cluster", "", "read the source's feature level", "access to the source")
 	}
 	replicas, here := c.tryTopic(ctx, t, source)
 	for key, value := range c.options.Config {

@@ -36,7 +36,7 @@ func (r *stateReader) readDeadLetters(ctx context.Context, topics []*topic, all 
 	r.checkpoint.deadLetters = map[*partition][]proto.DeadLetterRange{}
 	return inParallel(parallelGroupsMax, partitions, func(p *partition) error {
 		ranges, err := deadLettersIn(ctx, r.atSource(r.locate(p)))
-		if unlessOld(err) != nil {
+		if err != nil {
 			return fmt.Errorf("topic %s partition %d: %w", core.Quote(p.key.topic), p.key.number, err)
 		}
 		r.mu.Lock()

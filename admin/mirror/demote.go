@@ -41,12 +41,9 @@ var errNoTopics = errors.New("this cluster has no topic that is selected; check 
 // returns once their groups are idle. It doesn't use the source, which may be nil. If it returns both
 // a demotion and an error, the topics are demoted.
 func (m *Mirror) Demote(ctx context.Context, o DemoteOptions) (*Demotion, error) {
-	if cluster, err := within(ctx, m, m.admin.DescribeCluster); err != nil {
+	// Without the operate permission, the lists could omit topics and groups, which would then keep running.
+	if _, err := within(ctx, m, m.admin.DescribeCluster); err != nil {
 		return nil, err
-	} else if core.Level(cluster.Level) < core.LevelProgress {
-		return nil, fmt.Errorf("demoting topics needs feature %v; upgrade this cluster, and run pulsectl upgrade finalize", core.LevelProgress)
-	} else if m.options.HoldGroups && core.Level(cluster.Level) < core.LevelIntegrity {
-		return nil, fmt.Errorf("--hold-groups needs feature %v; leave it out, or run pulsectl upgrade finalize", core.LevelIntegrity)
 	}
 	all, err := m.describeTopics(ctx)
 	if err != nil {

@@ -50,9 +50,6 @@ func (m *Mirror) copyDepartures(ctx context.Context, c *checkpoint, confirm conf
 			switch err := m.leaveTopic(ctx, c, g, topic, offsets, confirm); {
 			case errors.Is(err, errSuperseded):
 				continue
-			case errors.Is(err, pulsemq.ErrUnknownCommand):
-				m.warn("a group has left a topic only at the source, because the destination needs release 0.6", err,
-					"group", g.name, "topic", topic)
 			case err != nil && !errors.Is(err, pulsemq.ErrGroupNotEmpty) && !errors.Is(err, pulsemq.ErrUnknownGroup):
 				return fmt.Errorf("group %s: cannot leave topic %s: %w", core.Quote(g.name), core.Quote(topic), err)
 			}

@@ -282,22 +282,6 @@ func TestATopicStaysWritableIfAProducerPrecedesTheTakeover(t *testing.T) {
 	expectStatus(source, destination, "t", StateSkipped, "ordinary topic")
 }
 
-func TestAnUnusedTopicIsSkippedBelowLevel13(t *testing.T) {
-	source, destination := startFixture(t), startFixture(t)
-	s := sourceTopic{name: "t", id: source.create("t", 1), leaders: make([]leader, 1)}
-	destination.create("t", 1)
-	d, err := destination.admin.AwaitLeaders(destination.ctx, "t")
-	must(t, err)
-	m, result := newMirror(source, destination, Options{}), new(topic)
-	m.mode = modeRun
-	m.noteLowLevel()
-	_, err = m.checkExisting(destination.ctx, result, s, &d)
-	if must(t, err); result.state != StateSkipped || !errors.Is(result.problem, errOrdinary) {
-		t.Errorf("the topic is %s with the problem %v, want it to be skipped as an ordinary topic", result.state, result.problem)
-	}
-	destination.produce("t", 0, "still writable")
-}
-
 // A description has a topic's settings from one moment, and its partitions' ends from a later one.
 func TestAStatusOrCheckDuringATakeoverDoesNotAdviseDiscardingTheTopic(t *testing.T) {
 	home, away := startFixture(t), startFixture(t)

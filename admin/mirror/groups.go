@@ -326,7 +326,7 @@ func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, c
 	if err := m.confirmLowered(ctx, g, lowered); err != nil {
 		return 0, err
 	}
-	err = m.storeOffsets(ctx, g.name, changes)
+	err = m.replaceOffsets(ctx, g.name, changes)
 	if errors.Is(err, pulsemq.ErrOffsetOutOfRange) { // the destination's retention has moved its log start
 		for _, change := range changes {
 			m.repositionSoon(partitionKey{change.Topic, int32(change.Partition)})

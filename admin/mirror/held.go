@@ -73,27 +73,6 @@ func (g *sourceGroup) hasMembers() bool {
 // runsAtSource reports whether a group must get no messages at the destination.
 func (g *sourceGroup) runsAtSource() bool { return g.queue || g.hasMembers() }
 
-// createHolding creates a topic that holds its groups from the start, if the destination's feature level allows that.
-func (m *Mirror) createHolding(ctx context.Context, spec pulsemq.TopicSpec) error {
-	held, selection := m.heldAtFirst(spec.Name), m.heldSelection()
-	var attempts []map[string]string
-	if selection != "" {
-		attempts = append(attempts, map[string]string{keyHeld: held, keyHeldSelection: selection})
-	}
-	if held != "" && !m.belowLevel13.Load() {
-		attempts = append(attempts, map[string]string{keyHeld: held})
-	}
-	for _, settings := range attempts {
-		holding := spec
-		holding.Config = maps.Clone(spec.Config)
-		maps.Copy(holding.Config, settings)
-		if err := m.createWithAges(ctx, holding); !errors.Is(err, pulsemq.ErrInvalidConfig) {
-			return err
-		}
-	}
-	return m.createWithAges(ctx, spec)
-}
-
 // heldAtFirst returns the setting for a new topic. A group that has consumers in both clusters is included even
 // without offsets, because they may all be waiting for the topic's first message.
 func (m *Mirror) heldAtFirst(topic string) string {
@@ -136,7 +115,7 @@ func (m *Mirror) holdBeforeCopying(ctx context.Context, t *topic, d *pulsemq.Top
 	}
 	t.stored.heldSelection = setting(d, keyHeldSelection).Value
 	groups := m.selectedGroups(t.role.waiting)
-	if !m.isCopying(t) && !m.belowLevel13.Load() {
+	if !m.isCopying(t) {
 		s := m.survey()
 		for _, g := range s.byTopic[t.name] {
 			groups = append(groups, g.name)
@@ -158,8 +137,8 @@ func (m *Mirror) holdBeforeCopying(ctx context.Context, t *topic, d *pulsemq.Top
 	if slices.Equal(held, t.stored.held) {
 		return nil
 	}
-	stored, err := m.storeAtLevel13(ctx, t.name, map[string]string{keyHeld: text})
-	if stored {
+	err := m.store(ctx, t.name, map[string]string{keyHeld: text})
+	if err == nil {
 		t.stored.held = held
 	}
 	return err
@@ -238,7 +217,7 @@ func (m *Mirror) mirroringTopics() []*topic {
 
 // storeHeld brings a topic's held groups up to date.
 func (m *Mirror) storeHeld(ctx context.Context, t *topic, s *survey) error {
-	if _, changed := m.groupsToHold(t.name, s, m.roleOf(t.name).waiting); !changed || m.belowLevel13.Load() {
+	if _, changed := m.groupsToHold(t.name, s, m.roleOf(t.name).waiting); !changed {
 		return nil
 	}
 	if _, err := m.confirmMirror(ctx, t); err != nil { // another mirror may have added its own groups
@@ -257,7 +236,7 @@ func (m *Mirror) storeHeld(ctx context.Context, t *topic, s *survey) error {
 	if !changed {
 		return nil
 	}
-	if stored, err := m.storeAtLevel13(ctx, t.name, map[string]string{keyHeld: text}); !stored {
+	if err := m.store(ctx, t.name, map[string]string{keyHeld: text}); err != nil {
 		return err
 	}
 	m.mu.Lock()

@@ -3,8 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -17,29 +15,9 @@ import (
 // destination, because a new group's topics are unknown until it commits. No group is released. A held consumer can't
 // join, so the destination doesn't show whether it is still waiting. A name is dropped only to make room for another.
 //
-// From feature level 14, the topic also has the selection's patterns, so the broker holds a group that no mirror has seen.
+// The topic also has the selection's patterns, so the broker holds a group that no mirror has seen.
 
 const keyHeldSelection = proto.TopicConfigMirrorHeldSelection
-
-var errCannotHold = fmt.Errorf("--hold-groups needs feature level %d at the destination; upgrade it, and run pulsectl upgrade finalize",
-	core.LevelProgress)
-
-// checkHoldGroups fails if Options.HoldGroups is set, but the destination can't hold groups. Reading the feature
-// level needs the operate permission. Without it, Run fails once the destination has rejected a setting of that level.
-func (m *Mirror) checkHoldGroups(ctx context.Context) error {
-	if !m.options.HoldGroups {
-		return nil
-	}
-	cluster, err := within(ctx, m, m.admin.DescribeCluster)
-	switch {
-	case errors.Is(err, pulsemq.ErrNotAllowed):
-	case err != nil:
-		return fmt.Errorf("cannot read the destination's feature level for --hold-groups: %w", err)
-	case core.Level(cluster.Level) < core.LevelProgress:
-		return errCannotHold
-	}
-	return nil
-}
 
 // heldSelection returns the value that this mirror gives keyHeldSelection.
 func (m *Mirror) heldSelection() string {
@@ -60,14 +38,7 @@ func (m *Mirror) storeHeldSelection(ctx context.Context, d *pulsemq.TopicDescrip
 	if wanted == "" {
 		change = pulsemq.TopicChange{Unset: []string{keyHeldSelection}}
 	}
-	err := m.alterAndDescribe(ctx, d, change)
-	if errors.Is(err, pulsemq.ErrInvalidConfig) {
-		m.warnOfPatterns.Do(func() {
-			m.options.Log.Warn("the destination can't hold a group before the mirror has seen it, so start new groups at the source first", "error", err)
-		})
-		return nil
-	}
-	return err
+	return m.alterAndDescribe(ctx, d, change)
 }
 
 // holdNewGroups updates the held groups in a round that reads no checkpoint.

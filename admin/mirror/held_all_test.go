@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -86,7 +85,7 @@ func TestAFullSettingKeepsTheGroupsThatMatterAndDoesNotChangeAgain(t *testing.T)
 	}
 }
 
-func TestHoldGroupsNeedsLevel13ButNotTheOperatePermission(t *testing.T) {
+func TestHoldingGroupsDoesNotNeedTheOperatePermission(t *testing.T) {
 	source, destination := startFixture(t), startSecured(t)
 	source.create("jobs", 1)
 	source.commit("billing", "jobs", 0)
@@ -99,15 +98,7 @@ func TestHoldGroupsNeedsLevel13ButNotTheOperatePermission(t *testing.T) {
 	if _, err := m.admin.DescribeCluster(source.ctx); !errors.Is(err, pulsemq.ErrNotAllowed) {
 		t.Fatalf("got %v, want a user that may not read the feature level", err)
 	}
-	done := make(chan error, 1)
-	go func() { done <- m.Run(source.ctx) }()
+	m.run(source.ctx)
 	destination.awaitBounds("jobs", "0-0")
 	destination.wantHeld("jobs", "billing")
-	processtest.Eventually(t, func() error {
-		m.noteLowLevel() // as if the destination had rejected a setting; each check of all topics forgets that
-		return processtest.Want(len(done) > 0, "the mirror is still running")
-	})
-	if err := <-done; !strings.Contains(errorText(err), "--hold-groups needs feature level 13") {
-		t.Errorf("got %v, want an error that names the level", err)
-	}
 }

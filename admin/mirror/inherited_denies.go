@@ -102,9 +102,7 @@ func (m *Mirror) copyRoutes(ctx context.Context, broker int32, t *topic) error {
 		broker = r.version.broker
 	}
 	version, err := m.readVersion(ctx, sourceVersion{broker: broker})
-	if errors.Is(err, errCannotDescribe) { // Options.Users reports that
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	if version.clusterID != r.version.clusterID || version.epoch != r.version.epoch {

@@ -78,10 +78,10 @@ func (r *stateReader) readJobs(ctx context.Context) {
 		s, err := r.exportJobs(ctx, t.partition, t.group.name)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		t.partition.hasJobs = t.partition.hasJobs || s != nil || unlessOld(err) != nil
+		t.partition.hasJobs = t.partition.hasJobs || s != nil || err != nil
 		if key := t.partition.key; s != nil {
 			t.group.jobs[key] = s
-		} else if unlessOld(err) != nil {
+		} else if err != nil {
 			delete(t.group.commits, key)
 			t.group.jobs[key] = nil
 			t.group.err = fmt.Errorf("cannot read its jobs in topic %s partition %d: %w", core.Quote(key.topic), key.number, err)

@@ -51,14 +51,11 @@ type Mirror struct {
 	goroutines           sync.WaitGroup
 	writers, positioners chan struct{} // semaphores
 	buffered             atomic.Int64  // bytes that have been fetched but not written
-	cannotStore          atomic.Bool   // store has returned errCannotStore since the last check of all topics
-	belowLevel13         atomic.Bool   // the destination has rejected a setting of that level since then
 
-	warnOfLevel, warnOfPatterns sync.Once
-	survey                      func() *survey // reads the groups once for all the topics that updateTopics creates
+	survey func() *survey // reads the groups once for all the topics that updateTopics creates
 
-	warnOfACLs, warnOfRelease, warnOfSelection sync.Once
-	compressed                                 sync.Map // the topics that warnOfCompression has logged
+	warnOfACLs, warnOfSelection sync.Once
+	compressed                  sync.Map // the topics that warnOfCompression has logged
 
 	// These have the times of takeover_consumers.go.
 	readingSince sync.Map // by heldReader, when it was first seen
@@ -108,16 +105,13 @@ func New(source *Source, admin *pulsemq.Admin, o Options) *Mirror {
 	return &Mirror{source: source, admin: admin, options: o, used: map[string]bool{},
 		writers: make(chan struct{}, writersMax), positioners: make(chan struct{}, positionersMax),
 		topics: map[string]*topic{}, fetchers: map[int32]*fetcher{}, warned: map[string]bool{},
-		standby: standby{deadLetterTopics: map[string]bool{}, oldBrokers: map[int32]bool{}}}
+		standby: standby{deadLetterTopics: map[string]bool{}}}
 }
 
-// Run mirrors until ctx is done. It fails only if it cannot reach the source at the start, or cannot honor
-// Options.HoldGroups. Other problems are logged and retried, and Status reports them.
+// Run mirrors until ctx is done. It fails only if it cannot reach the source at the start, or if that is
+// too old. Other problems are logged and retried, and Status reports them.
 func (m *Mirror) Run(ctx context.Context) error {
 	m.mode = modeRun
-	if err := m.checkHoldGroups(ctx); err != nil && ctx.Err() == nil {
-		return err
-	}
 	topics, err := m.connect(ctx)
 	if err != nil && ctx.Err() == nil {
 		return err
@@ -136,9 +130,6 @@ func (m *Mirror) Run(ctx context.Context) error {
 	}
 	for n := 0; ctx.Err() == nil; n++ {
 		m.round(ctx, n%checkRounds == 0)
-		if m.options.HoldGroups && m.belowLevel13.Load() {
-			return errCannotHold
-		}
 		core.Sleep(ctx, m.options.Interval)
 	}
 	return nil
@@ -154,7 +145,15 @@ func (m *Mirror) connect(ctx context.Context) (topics []sourceTopic, err error) 
 			break
 		}
 	}
-	return topics, err
+	if err != nil || len(topics) == 0 {
+		return nil, err
+	}
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	if _, err := m.source.settings(ctx, topics[0].name); errors.Is(err, pulsemq.ErrBrokerTooOld) {
+		return nil, err
+	}
+	return topics, nil // the topic's own check reports any other error
 }
 
 // round does the work that is not per partition. The package comment explains its order.
@@ -169,8 +168,6 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 	}
 	if all {
 		m.checkGroups, m.namePartitions, m.standby.checked = true, false, false
-		m.cannotStore.Store(false)
-		m.belowLevel13.Store(false)
 	}
 	m.planRenewal(ctx)
 	m.heldRounds++

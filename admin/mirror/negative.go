@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -49,10 +48,5 @@ func (m *Mirror) copyNegativeCommits(ctx context.Context, g *sourceGroup, commit
 	} else if len(now.commits) > 0 {
 		return errSuperseded
 	}
-	err = m.replaceOffsets(ctx, g.name, changes)
-	if errors.Is(err, pulsemq.ErrInvalidRequest) {
-		m.warn("a group's negative commits are not copied, because the destination needs release 0.9", err, "group", g.name)
-		return nil
-	}
-	return err
+	return m.replaceOffsets(ctx, g.name, changes)
 }

@@ -64,9 +64,7 @@ func (m *Mirror) noteDivergence(ctx context.Context, p *partition, text string, 
 	if errors.Is(err, errNoLongerMirror) {
 		return err
 	}
-	if p.topic.unstored = text; errors.Is(err, errCannotStore) {
-		return nil
-	}
+	p.topic.unstored = text
 	return fmt.Errorf("cannot store a divergence at the destination: %w", err)
 }
 
@@ -134,7 +132,7 @@ func (m *Mirror) storeFindings(ctx context.Context, all bool) {
 		}
 		return err
 	})
-	if err != nil && ctx.Err() == nil && !errors.Is(err, errCannotStore) {
+	if err != nil && ctx.Err() == nil {
 		m.warn("cannot store the mirror's problems at the destination; retrying", err)
 	}
 }

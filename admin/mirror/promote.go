@@ -252,8 +252,8 @@ func (p *Promotion) execute(ctx context.Context, m *Mirror) error {
 	return err
 }
 
-// makeWritable promotes one topic. It replaces the mirror's state with the partitions' ends, if the
-// destination can store them. The topic remembers --keep-history, because it may become a standby again.
+// makeWritable promotes one topic. It replaces the mirror's state with the partitions' ends.
+// The topic remembers --keep-history, because it may become a standby again.
 func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
@@ -281,9 +281,6 @@ func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 		change.Unset = append(change.Unset, keyOwnSettings)
 	}
 	change.Set[keyPromoted] = promotedOffsets(&d)
-	if _, err = m.admin.AlterTopic(ctx, topic, change); errors.Is(err, pulsemq.ErrInvalidConfig) {
-		delete(change.Set, keyPromoted)
-		_, err = m.admin.AlterTopic(ctx, topic, change)
-	}
+	_, err = m.admin.AlterTopic(ctx, topic, change)
 	return err
 }

@@ -127,7 +127,7 @@ func (m *Mirror) resetGroup(ctx context.Context, group string, topics map[string
 	if execute && len(changes) > 0 {
 		writing, cancel := m.request(ctx)
 		defer cancel()
-		failure = cmp.Or(m.storeOffsets(writing, group, changes), failure)
+		failure = cmp.Or(m.replaceOffsets(writing, group, changes), failure)
 	}
 	return len(changes), failure
 }

@@ -53,7 +53,7 @@ func (s *Source) readShareOffsets(ctx context.Context, g *sourceGroup, topics []
 	return err
 }
 
-// queueSettings returns a queue group's effective settings, or none if the source is older than release 0.4.
+// queueSettings returns a queue group's effective settings.
 func (s *Source) queueSettings(ctx context.Context, group string) (map[string]string, error) {
 	return s.describeConfigs(ctx, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
 		ResourceName: group, ConfigNames: core.QueueGroupKeyNames()})

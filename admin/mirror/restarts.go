@@ -77,9 +77,6 @@ func (r *restartCheck) follow(ctx context.Context, g *sourceGroup, previous map[
 	if err != nil || len(offsets) == 0 || slices.ContainsFunc(offsets, func(o pulsemq.GroupOffset) bool { return !r.isIdle(&d, o.Topic) }) {
 		return previous, err
 	}
-	if err := r.dropUnreliableMarks(ctx, g, offsets); err != nil {
-		return previous, err
-	}
 	if otherKind {
 		if err := r.deleteCopy(ctx, g, &d, offsets); err != nil {
 			return previous, err
@@ -109,26 +106,6 @@ func (r *restartCheck) follow(ctx context.Context, g *sourceGroup, previous map[
 	return last, r.copyNegativeCommits(ctx, g, deleted, last, r.confirm) // clients read -1 as no offset
 }
 
-// dropUnreliableMarks clears Replaced if an offset would be lowered although a consumer may have committed it.
-// Below feature level 14, the destination reports some Kafka commits as copies.
-func (r *restartCheck) dropUnreliableMarks(ctx context.Context, g *sourceGroup, offsets []pulsemq.GroupOffset) error {
-	doubtful := slices.IndexFunc(offsets, func(o pulsemq.GroupOffset) bool {
-		key := partitionKey{o.Topic, int32(o.Partition)}
-		return o.Replaced && o.Committed > g.commits[key].offset && !r.holds(o.Topic, g.name) && r.isMirrored(key)
-	})
-	if doubtful < 0 {
-		return nil
-	}
-	finalized, err := r.hasLevel14(ctx, offsets[doubtful].Topic)
-	if err != nil {
-		return fmt.Errorf("cannot read the destination's feature level: %w", err)
-	}
-	for i, o := range offsets {
-		offsets[i].Replaced = o.Replaced && (finalized || r.holds(o.Topic, g.name))
-	}
-	return nil
-}
-
 // isMirrored reports whether a partition is running, and still existed after the groups were read.
 func (r *restartCheck) isMirrored(key partitionKey) bool {
 	r.mu.Lock()
@@ -143,7 +120,7 @@ func (r *restartCheck) isCopy(group string, o *pulsemq.GroupOffset) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.topics[o.Topic]
-	return t != nil && t.stored.marksCopies && (o.Replaced && (held || !r.used[group]) || held && t.role.returning)
+	return t != nil && (o.Replaced && (held || !r.used[group]) || held && t.role.returning)
 }
 
 // isStillListed reports whether the source has a group, with the kind that it has in the checkpoint.

@@ -78,7 +78,7 @@ func (r *stateReader) copyScheduled(ctx context.Context, topics []*topic) error 
 		s := scheduleTopic{&t.scheduled, r.atSource(at), r.scheduleTopicOf(t), at.id, r.mode == modePromote, r.options.Users}
 		changes, err := s.update(ctx)
 		if err != nil {
-			return scheduledError(t, unlessOld(err))
+			return scheduledError(t, err)
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()

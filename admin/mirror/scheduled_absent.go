@@ -2,12 +2,10 @@ package mirror
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -40,12 +38,6 @@ func (m *Mirror) importNothing(ctx context.Context, t *topic) error {
 		return err
 	} else if !lacks {
 		return errStillCopying
-	}
-	// An older broker would reject the source's schedule topic afterward.
-	if finalized, err := m.hasLevel14(ctx, t.name); err != nil {
-		return err
-	} else if !finalized {
-		return permanent{fmt.Errorf("the destination needs feature %v to remove them", core.LevelIntegrity)}
 	}
 	err := importScheduled(ctx, m.scheduleTopicOf(t), proto.ImportScheduledRequest{SourceID: t.sourceID})
 	if err == nil {

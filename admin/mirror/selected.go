@@ -16,13 +16,13 @@ import (
 
 const keySelection = proto.TopicConfigMirrorSelection
 
-// storeSelection only warns if the destination is below feature level 10, or if the patterns are too long.
+// storeSelection only warns if the patterns are too long.
 func (m *Mirror) storeSelection(ctx context.Context, d *pulsemq.TopicDescription) error {
 	text := cmp.Or(strings.Join(m.options.Topics.patterns, " "), "*")
 	for _, pattern := range m.options.Topics.excluded {
 		text += " !" + pattern
 	}
-	if stored := setting(d, keySelection); stored.Key == "" || stored.Value == text {
+	if setting(d, keySelection).Value == text {
 		return nil
 	}
 	_, err := m.admin.AlterTopic(ctx, d.Name, pulsemq.TopicChange{Set: map[string]string{keySelection: text}})

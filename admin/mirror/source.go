@@ -86,9 +86,31 @@ func (s *Source) settings(ctx context.Context, topic string) (map[string]string,
 		return nil, fmt.Errorf("cannot read the topic's settings at the source (DescribeConfigs): %w", err)
 	}
 	if _, has := settings[keyDeadLetter]; has {
-		s.isPulseMQ.Store(true)
+		if err := s.notePulseMQ(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return settings, nil
+}
+
+// notePulseMQ records that the source is PulseMQ, unless it is too old to export all of its state.
+func (s *Source) notePulseMQ(ctx context.Context) error {
+	if s.isPulseMQ.Load() {
+		return nil
+	}
+	request := &kmsg.ApiVersionsRequest{ClientSoftwareName: clientName, ClientSoftwareVersion: core.Release, NodeID: -1}
+	response, err := request.RequestWith(ctx, s.client)
+	if err == nil {
+		err = kerr.ErrorForCode(response.ErrorCode)
+	}
+	if err != nil {
+		return err
+	}
+	if response.FinalizedFeaturesEpoch < int64(core.LevelFloor) { // PulseMQ reports its feature level there
+		return permanent{fmt.Errorf("the source: %w", pulsemq.ErrBrokerTooOld)}
+	}
+	s.isPulseMQ.Store(true)
+	return nil
 }
 
 // identifySource finds out whether the source is PulseMQ, from the settings of any topic, even an unselected one.

@@ -24,6 +24,8 @@ import (
 	"github.com/pulsemq/pulsemq/core/textfile"
 )
 
+const clientName = "pulsectl-mirror"
+
 // SourceConfig says how to connect to the source. The strings after URL, except User and Mechanism,
 // name files.
 type SourceConfig struct {
@@ -56,7 +58,7 @@ func NewSource(c SourceConfig) (*Source, error) {
 		return nil, err
 	}
 	// The mirror does its own retrying, so that one broker's failure does not hold up a round.
-	options := []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.ClientID("pulsectl-mirror"),
+	options := []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.ClientID(clientName),
 		kgo.RetryTimeout(2 * time.Second), kgo.MetadataMinAge(time.Second)}
 	if encrypt || c.CA != "" || c.Cert != "" {
 		config, err := c.tlsConfig()

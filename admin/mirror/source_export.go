@@ -16,7 +16,7 @@ import (
 // topicsPerRequestMax limits the names in a metadata request.
 const topicsPerRequestMax = 500
 
-var errOldSource = errors.New("the source needs release 0.5")
+var errNotPulseMQ = permanent{errors.New("the source must be PulseMQ")}
 
 // export sends a native request to the Kafka port of one of PulseMQ's brokers.
 func (s *Source) export(ctx context.Context, broker int32, request, response proto.Message) error {
@@ -26,7 +26,7 @@ func (s *Source) export(ctx context.Context, broker int32, request, response pro
 	if err != nil {
 		return err
 	}
-	err = errOldSource
+	err = errNotPulseMQ
 	received.(*kmsg.ListOffsetsResponse).UnknownTags.Each(func(tag uint32, value []byte) {
 		switch {
 		case tag != proto.KafkaExportTag || len(value) == 0:

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -18,7 +19,7 @@ import (
 func (m *Mirror) readRoutes(ctx context.Context, broker int32) (routes access.DeadLetterTopics, _ error) {
 	var response proto.DescribeBrokerResponse
 	err := m.describeSource(ctx, broker, &proto.DescribeBrokerRequest{Report: proto.KafkaDeadLetterReport}, &response)
-	if code, _ := proto.CodeOf(err); code == proto.CodeInvalidRequest || code == proto.CodeNotAllowed { // release 0.8
+	if errors.Is(err, proto.ErrNotAllowed) {
 		routes, err = m.describeRoutes(ctx, &Options{})
 	} else if err == nil {
 		err = json.Unmarshal(response.Document, &routes)

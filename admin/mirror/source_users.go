@@ -16,10 +16,7 @@ import (
 // afterAllPrincipals sorts after the name of every principal.
 const afterAllPrincipals = "~"
 
-var (
-	errCannotDescribe = permanent{errors.New("the source must be PulseMQ 0.8 or later")}
-	errOpenSource     = permanent{errors.New("the source doesn't authenticate the mirror; give it --from-user or other credentials")}
-)
+var errOpenSource = permanent{errors.New("the source doesn't authenticate the mirror; give it --from-user or other credentials")}
 
 // sourceVersion identifies a state of the source's metadata, and a broker that has it.
 type sourceVersion struct {
@@ -32,11 +29,7 @@ type sourceVersion struct {
 func (m *Mirror) describeSource(ctx context.Context, broker int32, request, response proto.Message) error {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
-	err := m.source.export(ctx, broker, request, response)
-	if code, _ := proto.CodeOf(err); errors.Is(err, errOldSource) || code == proto.CodeUnknownCommand {
-		return errCannotDescribe
-	}
-	return err
+	return m.source.export(ctx, broker, request, response)
 }
 
 // readVersion finds a broker whose metadata is not older than last. It asks the broker of last first. A broker that

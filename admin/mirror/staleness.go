@@ -12,7 +12,7 @@ import (
 )
 
 // The broker raises an alert when a topic's mirror.caught.up is older than its mirror.max.lag.ms. That also reveals a
-// mirror that isn't running. Mirrors before release 0.8 don't renew the time, but they set no limit either.
+// mirror that isn't running.
 
 const (
 	keyLagMax = proto.TopicConfigMirrorMaxLagMs
@@ -48,8 +48,8 @@ func (m *Mirror) storeLagMax(ctx context.Context, topic string, s *stored) error
 	if s.lagMax != 0 || time.Since(s.caughtUp) > lagMaxDefault/2 {
 		return nil
 	}
-	done, err := m.storeAtLevel13(ctx, topic, map[string]string{keyLagMax: core.FormatDuration(lagMaxDefault)})
-	if done {
+	err := m.store(ctx, topic, map[string]string{keyLagMax: core.FormatDuration(lagMaxDefault)})
+	if err == nil {
 		s.lagMax = lagMaxDefault
 	}
 	return err

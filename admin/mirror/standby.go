@@ -3,7 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -17,17 +16,10 @@ import (
 // Whatever adds work is copied at once. Whatever ends work is part of a checkpoint, and is written only once
 // that is safe, because the work may continue in a message that has not been copied yet.
 
-var errOldDestination = errors.New("the destination needs release 0.5 and pulsectl upgrade finalize")
-
 // standby is what a Mirror remembers about the source's queues.
 type standby struct {
-	// Only the goroutine that runs the rounds changes these.
-	checked   bool // canImport is known, and all partitions have been checked for dead letters
-	canImport bool
-
-	// Mirror.mu guards these.
-	deadLetterTopics map[string]bool
-	oldBrokers       map[int32]bool // the source's brokers that are older than release 0.5
+	checked          bool            // all partitions have been checked for dead letters; only the rounds use it
+	deadLetterTopics map[string]bool // guarded by Mirror.mu
 }
 
 // stateReader reads the queue states for one checkpoint.
@@ -49,15 +41,7 @@ func (m *Mirror) readStates(ctx context.Context, c *checkpoint) error {
 	}
 	all := !m.standby.checked
 	if all {
-		if err := m.checkStandby(ctx, topics); err != nil {
-			c.groups = slices.DeleteFunc(c.groups, func(g *sourceGroup) bool { return g.queue })
-			c.partial = true
-			return err
-		}
-	}
-	if !m.standby.canImport {
-		m.warnOfOldRelease(errOldDestination)
-		return nil
+		m.checkStandby(topics)
 	}
 	// A job that is finished may have scheduled a message, so the jobs are read first.
 	r := &stateReader{Mirror: m, checkpoint: c}
@@ -67,12 +51,10 @@ func (m *Mirror) readStates(ctx context.Context, c *checkpoint) error {
 }
 
 // checkStandby forgets what has been copied, so that the next checkpoint is compared with the destination.
-func (m *Mirror) checkStandby(ctx context.Context, topics []*topic) (err error) {
-	m.standby.canImport, err = within(ctx, m, m.admin.CanImport)
-	m.standby.checked = err == nil
+func (m *Mirror) checkStandby(topics []*topic) {
+	m.standby.checked = true
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	clear(m.standby.oldBrokers)
 	for _, t := range topics {
 		t.scheduled.written, t.scheduled.checked, t.scheduled.cleared = nil, false, false
 		for _, p := range t.partitions {
@@ -80,13 +62,6 @@ func (m *Mirror) checkStandby(ctx context.Context, topics []*topic) (err error) 
 			p.jobs, p.deadLetters = nil, nil
 		}
 	}
-	return err
-}
-
-func (m *Mirror) warnOfOldRelease(cause error) {
-	m.warnOfRelease.Do(func() {
-		m.options.Log.Warn("not copying the states of jobs and dead letters, delayed messages or cron schedules", "error", cause)
-	})
 }
 
 // locate returns where a partition is at the source.
@@ -96,29 +71,19 @@ func (m *Mirror) locate(p *partition) location {
 	return location{p.topic.sourceID, uint32(p.key.number), p.leader.broker}
 }
 
-// atSource returns a partition of the source. Its requests fail with errOldSource if its leader is too old.
+// atSource returns a partition of the source.
 func (r *stateReader) atSource(at location) jobstate.Partition {
 	call := func(ctx context.Context, request func(pulsemq.TopicID) proto.Message, response proto.Message) error {
-		r.mu.Lock()
-		old := r.standby.oldBrokers[at.broker]
-		r.mu.Unlock()
 		switch failure, hung := r.hung.Load(at.broker); {
 		case at.broker < 0:
 			return errNoLeader
-		case old:
-			return errOldSource
 		case hung:
 			return failure.(error)
 		}
 		ctx, cancel := r.request(ctx)
 		defer cancel()
 		err := r.source.export(ctx, at.broker, request(at.id), response)
-		if errors.Is(err, errOldSource) {
-			r.warnOfOldRelease(err)
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.standby.oldBrokers[at.broker] = true
-		} else if _, rejected := proto.CodeOf(err); err != nil && !rejected {
+		if _, rejected := proto.CodeOf(err); err != nil && !rejected {
 			r.hung.Store(at.broker, err)
 		}
 		return err
@@ -128,14 +93,6 @@ func (r *stateReader) atSource(at location) jobstate.Partition {
 
 func (m *Mirror) atDestination(key partitionKey) jobstate.Partition {
 	return jobstate.Native(m.admin, key.topic, uint32(key.number), m.options.Timeout)
-}
-
-// unlessOld returns nil for the error of a source that can't export its state.
-func unlessOld(err error) error {
-	if errors.Is(err, errOldSource) {
-		return nil
-	}
-	return err
 }
 
 // writeStates writes the parts of a safe checkpoint that belong to no group.

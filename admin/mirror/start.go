@@ -83,7 +83,7 @@ func (m *Mirror) startReaders(ctx context.Context, topics []string, readers map[
 		m.options.Log.Info("waiting for the consumers of groups that lack an offset", "groups", groups)
 		groups, err = m.awaitConsumers(ctx, groups, min(wait, startWaitMax)), ctx.Err()
 	}
-	if err != nil && !errors.Is(err, pulsemq.ErrInvalidConfig) { // the feature level may be too low
+	if err != nil {
 		return errors.Join(err, m.holdAgain(ctx, slices.Collect(maps.Keys(released))))
 	}
 	for _, group := range groups {

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -14,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// The topic settings in which a mirror stores its state. All but the first two need feature level 9.
+// The topic settings in which a mirror stores its state.
 const (
 	keyMirror      = proto.TopicConfigMirror
 	keySource      = proto.TopicConfigMirrorSourceID
@@ -26,9 +25,6 @@ const (
 	keyPromoted    = proto.TopicConfigMirrorPromotedOffsets
 )
 
-// errCannotStore means that the destination doesn't have these settings yet.
-var errCannotStore = errors.New("the destination needs release 0.4 and pulsectl upgrade finalize")
-
 // stored is the state that a topic has at the destination.
 type stored struct {
 	hasChoices  bool // mirror run has stored keepHistory and own
@@ -38,7 +34,6 @@ type stored struct {
 
 	held          []string // see held.go
 	heldSelection string   // see held_all.go
-	marksCopies   bool     // the broker has release 0.9, so GroupOffset.Replaced is reliable from feature level 14
 
 	problem, divergence string
 	caughtUp            time.Time     // zero if unknown
@@ -60,8 +55,7 @@ func storedIn(d *pulsemq.TopicDescription) stored {
 		caughtUp: parseTime(setting(d, keyCaughtUp).Value), selection: setting(d, keySelection).Value,
 		agesPending: strings.HasPrefix(setting(d, keyAges).Value, core.SourceAgesPending),
 		hasAges:     setting(d, keyAges).Value != core.SourceAgesPending, ageStep: ageStep(d),
-		marksCopies: setting(d, keyHeldSelection).Key != "",
-		sourceID:    setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
+		sourceID: setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
 	if stateOf(d) != StateMirroring || isDemoted(d) { // only a copy can diverge, but a mirror may have missed the promotion
 		s.divergence = ""
 	}
@@ -82,9 +76,6 @@ func parseTime(text string) time.Time {
 
 // store changes a topic's state. An empty value removes its setting.
 func (m *Mirror) store(ctx context.Context, topic string, values map[string]string) error {
-	if m.cannotStore.Load() {
-		return errCannotStore
-	}
 	change := pulsemq.TopicChange{Set: map[string]string{}}
 	for key, value := range values {
 		if value == "" {
@@ -96,47 +87,7 @@ func (m *Mirror) store(ctx context.Context, topic string, values map[string]stri
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	_, err := m.admin.AlterTopic(ctx, topic, change)
-	if errors.Is(err, pulsemq.ErrInvalidConfig) && strings.Contains(err.Error(), "mirror.") {
-		m.cannotStore.Store(true)
-		m.warn("cannot store the mirror's flags and problems with its topics, so always give the same flags, and watch this log",
-			errCannotStore)
-		return errCannotStore
-	}
 	return err
-}
-
-// storeAtLevel13 sets values that need feature level 13. It returns false without an error if the level is lower.
-func (m *Mirror) storeAtLevel13(ctx context.Context, topic string, values map[string]string) (stored bool, _ error) {
-	if m.belowLevel13.Load() {
-		return false, nil
-	}
-	ctx, cancel := m.request(ctx)
-	defer cancel()
-	_, err := m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Set: values})
-	if errors.Is(err, pulsemq.ErrInvalidConfig) {
-		m.noteLowLevel()
-		return false, nil
-	}
-	return err == nil, err
-}
-
-// hasLevel14 reports whether the destination has that feature level. Reading the level needs the operate permission,
-// so this validates a setting of that level for a mirrored topic instead.
-func (m *Mirror) hasLevel14(ctx context.Context, topic string) (bool, error) {
-	ctx, cancel := m.request(ctx)
-	defer cancel()
-	err := m.alterSettings(ctx, topic, map[string]string{keyHeldSelection: "*"}, true)
-	if errors.Is(err, pulsemq.ErrInvalidConfig) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-func (m *Mirror) noteLowLevel() {
-	m.belowLevel13.Store(true)
-	m.warnOfLevel.Do(func() {
-		m.options.Log.Warn("the destination needs release 0.8 and pulsectl upgrade finalize to hold back copied groups and to report a stale mirror, so start its consumers only after the promotion")
-	})
 }
 
 // storeChoices adds this run's flags to a topic's choices. A flag that is left out changes nothing,
@@ -160,10 +111,7 @@ func (m *Mirror) storeChoices(ctx context.Context, d *pulsemq.TopicDescription, 
 	if len(values) == 0 {
 		return nil
 	}
-	if err := m.store(ctx, d.Name, values); !errors.Is(err, errCannotStore) {
-		return err
-	}
-	return nil
+	return m.store(ctx, d.Name, values)
 }
 
 func mayHaveMessages(p pulsemq.PartitionDescription) bool {

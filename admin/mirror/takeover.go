@@ -84,7 +84,7 @@ func (m *Mirror) demoteUnused(ctx context.Context, s sourceTopic, d *pulsemq.Top
 func (m *Mirror) holdBeforeTakeover(ctx context.Context, d *pulsemq.TopicDescription) error {
 	if held := alsoHolding(d, core.ParseHeldGroups(m.heldAtFirst(d.Name))); held != setting(d, keyHeld).Value {
 		err := m.alterAndDescribe(ctx, d, pulsemq.TopicChange{Set: map[string]string{keyHeld: held}})
-		if err != nil && !errors.Is(err, pulsemq.ErrInvalidConfig) { // the feature level may be too low to hold groups
+		if err != nil {
 			return err
 		}
 	}
@@ -119,13 +119,6 @@ func (m *Mirror) checkTakeover(ctx context.Context, s sourceTopic, d *pulsemq.To
 	}
 	if !isDemoted(d) && (!unused || m.options.Topics.isInternal(d.Name)) {
 		return m.explainOrdinary(ctx, s, d)
-	}
-	if !isDemoted(d) {
-		if allowed, err := m.mayDemote(ctx); err != nil {
-			return err
-		} else if !allowed {
-			return m.explainOrdinary(ctx, s, d)
-		}
 	}
 	source, err := m.source.settings(ctx, d.Name)
 	switch {
@@ -170,15 +163,6 @@ func (m *Mirror) explainOrdinary(ctx context.Context, s sourceTopic, d *pulsemq.
 		return fmt.Errorf("%w; if this site is to be the standby, run pulsectl mirror demote --topic %s, and otherwise exclude the topic with --exclude-topic, or back it up and delete it",
 			errOrdinary, name)
 	}
-}
-
-// mayDemote reports whether the destination's feature level allows a takeover.
-func (m *Mirror) mayDemote(ctx context.Context) (bool, error) {
-	if m.belowLevel13.Load() {
-		return false, nil
-	}
-	cluster, err := m.admin.DescribeCluster(ctx)
-	return err == nil && core.Level(cluster.Level) >= core.LevelProgress, err
 }
 
 // isUnused reports whether a topic has never had a message, including a delayed one. It may have groups and cron schedules.

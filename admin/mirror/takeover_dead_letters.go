@@ -29,7 +29,7 @@ func (m *Mirror) checkDeadLetters(ctx context.Context, s sourceTopic, d *pulsemq
 		}
 		source, err := deadLettersIn(ctx, reader.atSource(location{s.id, uint32(key.number), s.leaders[key.number].broker}))
 		if err != nil {
-			return unlessOld(fmt.Errorf("cannot read the dead letters of partition %d at the source: %w", key.number, err))
+			return fmt.Errorf("cannot read the dead letters of partition %d at the source: %w", key.number, err)
 		}
 		starts, err := m.source.offsets(ctx, logStart, key)
 		if err != nil {

@@ -243,7 +243,14 @@ func (m *Mirror) createTopic(ctx context.Context, t *topic, partitions int) (pul
 	if err != nil {
 		return pulsemq.TopicDescription{}, err
 	}
-	err = m.createHolding(ctx, m.topicSpec(t, source, partitions))
+	spec := m.topicSpec(t, source, partitions)
+	spec.Config[keyAges] = core.SourceAgesPending
+	for key, value := range map[string]string{keyHeld: m.heldAtFirst(t.name), keyHeldSelection: m.heldSelection()} {
+		if value != "" {
+			spec.Config[key] = value
+		}
+	}
+	_, err = m.admin.CreateTopic(ctx, spec)
 	if err != nil && !errors.Is(err, pulsemq.ErrTopicExists) { // another mirror may have been first
 		return pulsemq.TopicDescription{}, fmt.Errorf("cannot create the topic at the destination: %w", err)
 	}

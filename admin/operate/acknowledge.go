@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -30,10 +29,7 @@ func AcknowledgeAlert(ctx context.Context, a *pulsemq.Admin, name, subject strin
 	for _, one := range responses {
 		statuses = append(statuses, one.document)
 		for _, f := range selected(one.document) {
-			_, err := a.AcknowledgeAlert(ctx, one.NodeID, name, f.Subject)
-			if errors.Is(err, pulsemq.ErrUnknownCommand) {
-				return nil, Inputf("node %d runs a release before 0.4, which clears the alert after an hour", one.NodeID)
-			} else if err != nil {
+			if _, err := a.AcknowledgeAlert(ctx, one.NodeID, name, f.Subject); err != nil {
 				return nil, fmt.Errorf("node %d: %w", one.NodeID, err)
 			}
 		}

@@ -41,9 +41,7 @@ func (p groupPartition) export(ctx context.Context, r proto.ExportJobsRequest) (
 // returns no jobs at the end.
 func (p groupPartition) readArchive(ctx context.Context, from int64) (jobs []DeadLetter, next int64, _ error) {
 	page, err := p.export(ctx, proto.ExportJobsRequest{Archive: true, FromOffset: from})
-	if errors.Is(err, pulsemq.ErrUnknownCommand) {
-		return nil, from, nil // a broker before 0.5 has no archive
-	} else if err != nil || !page.More {
+	if err != nil || !page.More {
 		return nil, from, err
 	}
 	var records proto.RecordIterator
@@ -133,8 +131,5 @@ func findInArchives(ctx context.Context, c *pulsemq.Client, job JobRef) (*pulsem
 
 func (p groupPartition) countArchived(ctx context.Context) (int64, error) {
 	page, err := p.export(ctx, proto.ExportJobsRequest{Level: countOnlyLevel})
-	if errors.Is(err, pulsemq.ErrUnknownCommand) {
-		return 0, nil
-	}
 	return page.ArchivedJobs, err
 }

@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 
@@ -43,9 +42,6 @@ func BalanceShards(ctx context.Context, a *pulsemq.Admin, actionName string, nod
 	for i, b := range brokers {
 		asking.Go(func() {
 			state, err := a.BalanceShards(ctx, b.NodeID, action, !execute)
-			if errors.Is(err, pulsemq.ErrUnknownCommand) {
-				err = Inputf("the node runs a release before 0.9: set broker.balance-shards and restart it")
-			}
 			list[i] = ShardBalancing{Node: b.NodeID, Enabled: state.Enabled, Configured: state.Configured,
 				Displaced: state.Displaced, Executed: execute && err == nil}
 			if errs[i] = err; err != nil {

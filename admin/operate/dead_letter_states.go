@@ -3,7 +3,6 @@ package operate
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -21,7 +20,6 @@ type DeadLetterStates struct {
 	start, end int64
 	marks      deadletter.Marks
 	groups     map[string]int64 // the progress of replays below feature level 9 that marks doesn't include
-	canMark    bool
 }
 
 // ReadDeadLetterStates returns the states of one partition, or of AllPartitions in order.
@@ -32,10 +30,7 @@ func ReadDeadLetterStates(ctx context.Context, a *pulsemq.Admin, topic string, p
 	}
 	all, errs := InParallel(partitions, func(p pulsemq.PartitionDescription) (*DeadLetterStates, error) {
 		d, err := a.DescribeDeadLetters(ctx, topic, p.Number)
-		if errors.Is(err, pulsemq.ErrUnknownCommand) {
-			d, err = describeFromGroups(ctx, a, topic, &p)
-		}
-		s := &DeadLetterStates{topic, p.Number, d.LogStartOffset, d.HighWatermark, d.Ranges, map[string]int64{}, d.CanMark}
+		s := &DeadLetterStates{topic, p.Number, d.LogStartOffset, d.HighWatermark, d.Ranges, map[string]int64{}}
 		for _, g := range d.ReplayGroups {
 			s.groups[g.Group] = g.Committed
 		}

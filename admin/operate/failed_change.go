@@ -115,9 +115,6 @@ func (c *failedChange) changeDeadLetters(ctx context.Context, topic string) erro
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(r.states, func(s *DeadLetterStates) bool { return !s.canMark }) {
-		return Inputf("changing dead letters by group needs feature level 9: run pulsectl upgrade finalize, or use pulsectl dlq replay")
-	}
 	done, err := r.Run(ctx)
 	c.selected[StoreDeadLetterTopic] += done.Records
 	c.jobs += done.Records

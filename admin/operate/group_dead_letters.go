@@ -21,8 +21,7 @@ type groupTarget struct {
 // targetOf reads a group's dead.letter.topic. A group that the caller may not see seems to follow its topics.
 func targetOf(ctx context.Context, a *pulsemq.Admin, group string) (groupTarget, error) {
 	entries, err := a.QueueConfig(ctx, group)
-	if errors.Is(err, pulsemq.ErrNotAllowed) || errors.Is(err, pulsemq.ErrInvalidName) ||
-		errors.Is(err, pulsemq.ErrUnknownCommand) {
+	if errors.Is(err, pulsemq.ErrNotAllowed) || errors.Is(err, pulsemq.ErrInvalidName) {
 		return groupTarget{}, nil
 	}
 	for _, e := range entries {
@@ -58,7 +57,7 @@ func consumesOnly(ctx context.Context, a *pulsemq.Admin, group, topic string) bo
 func addGroupTargets(ctx context.Context, a *pulsemq.Admin, found map[string]*DeadLetterTopic,
 	visible map[string][]pulsemq.PartitionDescription) error {
 	groups, err := a.ConfiguredQueues(ctx)
-	if err != nil && !errors.Is(err, pulsemq.ErrUnknownCommand) {
+	if err != nil {
 		return err
 	}
 	targets, errs := InParallel(groups, func(group string) (DeadLetterTopic, error) {

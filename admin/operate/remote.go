@@ -83,10 +83,7 @@ func remoteNodes(ctx context.Context, a *pulsemq.Admin) ([]report.Remote, error)
 		return nodes, nil
 	}
 	for _, one := range responses {
-		switch {
-		case errors.Is(one.err, pulsemq.ErrInvalidRequest):
-			one.document.Error = "the node runs a release without tiered storage"
-		case one.err != nil:
+		if one.err != nil {
 			one.document.Error = failureText(one.err)
 		}
 		one.document.Node = one.NodeID

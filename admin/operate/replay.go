@@ -3,7 +3,6 @@ package operate
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -164,8 +163,7 @@ func (r *Replay) readStates(ctx context.Context) (err error) {
 	return err
 }
 
-// Group identifies the replay by its topic, destination and filters. Below feature level 9, the group with
-// this name stores its progress.
+// Group identifies the replay by its topic, destination and filters.
 func (r *Replay) Group() string { return r.done.Group }
 
 // Progress returns the processed and total message counts. It may be called from any goroutine.
@@ -197,21 +195,17 @@ func (r *Replay) runPartition(ctx context.Context, s *DeadLetterStates) (err err
 	}
 	readErr := s.read(ctx, r.client, !r.options.Again, r.options.PassedOver, func(l *DeadLetter) bool {
 		r.passed.Add(1)
-		blocked := r.done.Blocked
 		err = r.add(ctx, s, l)
 		if err == nil && (len(r.round) >= size || r.roundBytes >= r.roundBytesMax) {
 			err = r.finishRound(ctx, s)
 		}
-		return err == nil && (r.done.Blocked == blocked || !r.stopsAtBlocked(s))
+		return err == nil
 	})
 	if err = cmp.Or(err, readErr); err != nil {
 		return err
 	}
 	return r.finishRound(ctx, s)
 }
-
-// stopsAtBlocked reports whether the progress is stored as an offset, which can't pass a waiting message.
-func (r *Replay) stopsAtBlocked(s *DeadLetterStates) bool { return r.options.Execute && !s.canMark }
 
 // block counts a dead letter that its destination can't take, and returns the reason as an error.
 func (r *Replay) block(destination string, partition uint32, offset int64, why string) error {
@@ -279,18 +273,15 @@ func (r *Replay) apply(ctx context.Context, s *DeadLetterStates, letters []round
 	o, offsets := &r.options, slices.Sorted(maps.Keys(messages))
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.Timeout)
 	defer cancel()
-	switch {
-	case o.Discard:
+	if o.Discard {
 		return r.discard(ctx, s, offsets)
-	case !o.Execute:
-	case s.canMark:
+	}
+	if o.Execute {
 		offsets, err = r.client.Admin().ReplayDeadLettersWith(ctx, o.Topic, s.partition, messages,
 			pulsemq.ReplayOptions{Again: o.Again, Force: o.Force, KeysFrom: r.keysCheckedUntil})
-	default:
-		err = r.sendAndCommit(ctx, s, letters)
-	}
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
 	r.done.Records += int64(len(offsets))
 	r.done.Repeats += repeats
@@ -316,30 +307,6 @@ func (r *Replay) discard(ctx context.Context, s *DeadLetterStates, offsets []int
 	}
 	r.done.Records += n
 	return err
-}
-
-// sendAndCommit sends a round below feature level 9, and then commits its end as the offset of the replay's
-// group. A replay that is killed in between sends the round again.
-func (r *Replay) sendAndCommit(ctx context.Context, s *DeadLetterStates, letters []roundLetter) error {
-	producer, err := r.client.NewProducer()
-	if err != nil {
-		return err
-	}
-	errs := make([]error, len(letters))
-	for i := 0; i < len(letters) && err == nil; i++ {
-		err = producer.SendAsync(ctx, letters[i].message, func(_ pulsemq.Result, err error) { errs[i] = err })
-	}
-	if err := errors.Join(err, producer.Close(ctx)); err != nil {
-		return err
-	}
-	if err := cmp.Or(errs...); err != nil || r.options.Again {
-		return err
-	}
-	next := map[uint32]int64{s.partition: letters[len(letters)-1].offset + 1}
-	if err := r.client.Admin().SeekGroup(ctx, r.done.Group, s.topic, next, false); err != nil {
-		return fmt.Errorf("save the replay's progress: %w", err)
-	}
-	return nil
 }
 
 // pace waits until the rate allows another round.

@@ -1,17 +1,14 @@
 package operate
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-// Below feature level 9, a replay stores only how far it has come, as the offsets of a group. This file reads
+// Replays from before feature level 9 stored only how far they had come, as the offsets of a group. This file reads
 // that progress.
 
 // replayGroup returns the name of a replay's group.
@@ -54,31 +51,4 @@ func (s *DeadLetterStates) sentByFilteredReplay(l *DeadLetter) bool {
 	sent := func(filters ...DeadLetterFilter) bool { return l.Offset < s.groups[replayGroup(l.Topic, "", filters)] }
 	return sent(filters[:4]...) || sent(filters[1:5]...) || l.Key != nil && sent(DeadLetterFilter{"key", string(l.Key)}) ||
 		slices.ContainsFunc(filters, func(f DeadLetterFilter) bool { return sent(f) })
-}
-
-// describeFromGroups is like Admin.DescribeDeadLetters for a broker before 0.4.
-func describeFromGroups(ctx context.Context, a *pulsemq.Admin, topic string,
-	p *pulsemq.PartitionDescription) (d pulsemq.DeadLetters, _ error) {
-	// The list omits the groups that the caller may not see, which must not look like "nothing replayed".
-	unfiltered := replayGroup(topic, "", nil)
-	names, prefix := []string{unfiltered}, unfiltered[:strings.LastIndexByte(unfiltered, '.')+1]
-	for g, err := range a.ListGroups(ctx) {
-		if err != nil {
-			return d, err
-		}
-		if strings.HasPrefix(g.Group, prefix) && g.Group != unfiltered {
-			names = append(names, g.Group)
-		}
-	}
-	groups, errs := InParallel(names, func(name string) (g proto.ReplayGroup, _ error) {
-		offsets, err := a.ReadGroupOffsets(ctx, name, map[string][]uint32{topic: {p.Number}})
-		if err != nil {
-			return g, err
-		}
-		return proto.ReplayGroup{Group: name, Committed: offsets[0].Committed}, nil
-	})
-	replayed, others := deadletter.SplitReplayGroups(topic, p.Number, groups)
-	d.LogStartOffset, d.HighWatermark = p.LogStartOffset, p.HighWatermark
-	d.Ranges, d.ReplayGroups = deadletter.Marks{}.WithReplayed(replayed), others
-	return d, cmp.Or(errs...)
 }

@@ -23,9 +23,8 @@ const anyGroup = "*"
 // forceHint follows the reason why a check has stopped a message.
 const forceHint = ` (dlq replay --force, or "force" in the replay API, skips this check at the risk of deleting messages)`
 
-// partitionGuard keeps a replay from deleting other messages in one partition of its destination. From release 0.8 on,
-// the broker checks that too. The guard is for dry runs and older brokers, and for waiting on workers without an open
-// transaction (ADR 21).
+// partitionGuard keeps a replay from deleting other messages in one partition of its destination. The broker checks
+// that too. The guard is for dry runs, and for waiting on workers without an open transaction (ADR 21).
 type partitionGuard struct {
 	replay *Replay
 	to     *destination
@@ -72,9 +71,6 @@ func (r *Replay) admit(ctx context.Context, s *DeadLetterStates, round []roundLe
 		}
 		if why := r.block(l.message.Topic, s.partition, l.offset, objection+forceHint); r.done.Problem == "" && !r.options.Execute {
 			r.done.Problem = why.Error()
-		}
-		if r.stopsAtBlocked(s) {
-			break
 		}
 	}
 	return admitted, nil, nil
@@ -180,7 +176,7 @@ func (g *partitionGuard) groups(ctx context.Context) (all []groupProgress, err e
 			}
 			if p.state != nil {
 				p.oldest = p.state.Start() // LowOffset also covers archived jobs, which retention can't delete
-			} else if err != nil && !errors.Is(err, pulsemq.ErrNotAllowed) && !errors.Is(err, pulsemq.ErrUnknownCommand) {
+			} else if err != nil && !errors.Is(err, pulsemq.ErrNotAllowed) {
 				return nil, err
 			}
 			all = append(all, p)

@@ -13,10 +13,9 @@ import (
 // writes. The replay then sends that round's messages one at a time.
 
 // brokerRejection returns the broker's error if it has rejected one of a round's messages, and otherwise nil.
-func (r *Replay) brokerRejection(s *DeadLetterStates, err error) *pulsemq.Error {
+func (r *Replay) brokerRejection(err error) *pulsemq.Error {
 	rejection, ok := errors.AsType[*pulsemq.Error](err)
-	if !ok || !errors.Is(rejection, pulsemq.ErrInvalidRequest) || !errors.Is(err, pulsemq.ErrTransactionAborted) ||
-		!s.canMark || r.options.Force {
+	if !ok || !errors.Is(rejection, pulsemq.ErrInvalidRequest) || !errors.Is(err, pulsemq.ErrTransactionAborted) || r.options.Force {
 		return nil
 	}
 	return rejection
@@ -24,7 +23,7 @@ func (r *Replay) brokerRejection(s *DeadLetterStates, err error) *pulsemq.Error 
 
 // send is like apply, but counts the letters that the broker rejects as blocked, and sends the others.
 func (r *Replay) send(ctx context.Context, s *DeadLetterStates, letters []roundLetter) error {
-	if err := r.apply(ctx, s, letters); r.brokerRejection(s, err) == nil {
+	if err := r.apply(ctx, s, letters); r.brokerRejection(err) == nil {
 		return err
 	}
 	for _, l := range letters {
@@ -48,7 +47,7 @@ func (r *Replay) sendAlone(ctx context.Context, s *DeadLetterStates, l roundLett
 	var watch stallWatch
 	for began := time.Now(); ctx.Err() == nil; core.Sleep(ctx, backlogPollTime) {
 		err := r.apply(ctx, s, []roundLetter{l})
-		rejection := r.brokerRejection(s, err)
+		rejection := r.brokerRejection(err)
 		if rejection == nil || g == nil {
 			return "", err
 		}

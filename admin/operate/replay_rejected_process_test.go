@@ -120,7 +120,7 @@ func TestAReplayWaitsForWorkersAfterTheBrokerHasRejectedIt(t *testing.T) {
 	job, err := worker.Poll(q.ctx)
 	processtest.Must(t, err)
 	s, sent := r.states[0], make(chan error, 1)
-	if err := r.apply(q.ctx, s, r.round); r.brokerRejection(s, err) == nil {
+	if err := r.apply(q.ctx, s, r.round); r.brokerRejection(err) == nil {
 		t.Fatalf("got %v, want the broker to find the queue full", err)
 	}
 	go func() { sent <- send() }()

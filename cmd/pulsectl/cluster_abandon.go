@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -76,7 +75,7 @@ func abandonWarning(ctx context.Context, a *pulsemq.Admin, moves []operate.Plann
 		warning += fmt.Sprintf("; %s will be restored from the bucket, without the messages that were not uploaded",
 			counted(restored, "tiered partition"))
 	}
-	if err != nil && !errors.Is(err, pulsemq.ErrUnknownCommand) {
+	if err != nil {
 		warning += fmt.Sprintf("; tiered partitions are counted as lost, because they could not be listed: %v", err)
 	}
 	return warning

@@ -45,13 +45,11 @@ it up for 10 minutes. Without the see permission on a message's group, the repla
 that every message in the topic is an unfinished job. --force skips these checks.
 
 --to sends the messages to another topic, partitioned by key. With --to or --all-groups,
-every queue group receives them and their IDs are removed. Below feature level 5, this
-always happens.
+every queue group receives them and their IDs are removed.
 
 A replay covers the messages that were there when it started. It marks each one as replayed
 in the transaction that sends it, so no other replay sends it again unless you add --again.
-After an interruption, run the same command to resume. Below feature level 9, a replay that
-is killed or runs alongside another can send messages twice.
+After an interruption, run the same command to resume.
 
 ` + filterHelp,
 		Example: `  pulsectl dlq replay orders.dead

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -67,8 +66,6 @@ func (s *session) leaveTopic(ctx context.Context, group, topic string, execute b
 		}
 	}
 	switch {
-	case errors.Is(err, pulsemq.ErrUnknownCommand):
-		return fmt.Errorf("leaving a topic needs brokers of release 0.6 or later: %w", err)
 	case err != nil:
 		return err
 	case s.output == outputJSON:

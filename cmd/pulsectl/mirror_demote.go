@@ -61,7 +61,7 @@ Without --execute, it shows what it would demote.`,
 	flags := cmd.Flags()
 	flags.DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait for the jobs in flight and the consumers")
 	flags.BoolVar(&f.options.HoldGroups, "hold-groups", false,
-		"also keep new groups from running here (needs feature level 14)")
+		"also keep new groups from running here")
 	flags.BoolVar(&o.Discard, "discard", false, "also delete the topics' messages, so that a mirror copies them from the start")
 	c.flags(cmd)
 	return cmd

@@ -65,7 +65,7 @@ A promotion forgets --config, except for a cleanup.policy=delete with --keep-his
 	flags.BoolVar(&f.options.KeepHistory, "keep-history", false,
 		"keep the messages that the source deletes, and never shorten the topics' retention")
 	flags.BoolVar(&f.options.HoldGroups, "hold-groups", false,
-		"keep all selected groups from running here until the promotion (needs feature level 13, or 14 to hold a new group at once)")
+		"keep all selected groups from running here until the promotion")
 	flags.StringVar(&metrics, "metrics", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics")
 	return cmd
 }

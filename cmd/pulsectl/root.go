@@ -56,6 +56,7 @@ type session struct {
 	omitted        string      // describes the rows that a listing has left out because of -n
 	skippedCorrupt atomic.Bool // see reportSkipped
 	allowStale     bool        // see listingCommands
+	anyRelease     bool        // the command also works with brokers that are too old for the others
 
 	abort     context.CancelCauseFunc // ends the command; nil if it can do without the other nodes
 	rejection sync.Once               // see reportRejection
@@ -120,6 +121,7 @@ Exit codes: 0 success, 1 failure, 2 invalid usage, 3 a check found a problem.`,
 					return err
 				}
 			}
+			call.anyRelease = cmd.HasParent() && cmd.Parent().Name() == upgradeCommand
 			return call.useProfile(cmd)
 		},
 	}
@@ -177,11 +179,30 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 		options = append(options, pulsemq.ClientOnConnection(s.watchOtherNodes))
 	}
 	client, err := s.connectTo(ctx, s.brokers, options...)
-	if err == nil && s.abort != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkRelease(ctx, client.Admin()); err != nil {
+		client.Close()
+		return nil, err
+	}
+	if s.abort != nil {
 		d, _ := client.Admin().DescribeCluster(ctx) // the command's own requests report other errors
 		s.reportDenials(d.Nodes)
 	}
-	return client, err
+	return client, nil
+}
+
+// checkRelease fails if the brokers are too old. A command could otherwise omit what they can't list, such as jobs.
+func (s *session) checkRelease(ctx context.Context, a *pulsemq.Admin) error {
+	if s.anyRelease {
+		return nil
+	}
+	err := a.CheckSupported(ctx)
+	if errors.Is(err, pulsemq.ErrBrokerTooOld) {
+		return fmt.Errorf("%w; use the pulsectl of the broker's release, or see pulsectl upgrade check --help", err)
+	}
+	return err
 }
 
 // connectTo calls pulsemq.Connect with this invocation's TLS settings and credentials.

@@ -38,7 +38,7 @@ func topicSizes(ctx context.Context, a *pulsemq.Admin, topics []pulsemq.Topic) [
 			return size, nil
 		}
 		switch archived, err := diskBytes(ctx, a, core.ArchiveTopic(core.TopicID(t.ID))); {
-		case err == nil, errors.Is(err, pulsemq.ErrUnknownTopic), errors.Is(err, pulsemq.ErrInvalidName): // the last before 0.6
+		case err == nil, errors.Is(err, pulsemq.ErrUnknownTopic):
 			size = topicSize{new(bytes + archived), &archived}
 		case errors.Is(err, pulsemq.ErrNotAllowed):
 			denied.Store(true)

@@ -12,9 +12,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
+const upgradeCommand = "upgrade"
+
 func newUpgrade(s *session) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "upgrade",
+		Use:   upgradeCommand,
 		Short: "Check, track and finalize an upgrade",
 		Long: `A feature level identifies the data formats that brokers may write. After an upgrade,
 brokers keep writing the formats of the finalized level, so you can roll back until you

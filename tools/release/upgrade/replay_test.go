@@ -25,9 +25,9 @@ func TestReplaysBeforeLevel9AreNotRepeated(t *testing.T) {
 	}
 	s.with(old).Start()
 	s.ctl(old, "queue create jobs --partitions 1")
-	s.failJobs(0, 2)
+	s.failJobs(old, 0, 2)
 	replay(old, "", 2)
-	s.failJobs(2, 12)
+	s.failJobs(old, 2, 12)
 	replay(old, " --filter key=2", 2)
 	replay(old, " --filter message=0@6", 1)
 	s.Stop()
@@ -49,7 +49,7 @@ func TestReplaysBeforeLevel9AreNotRepeated(t *testing.T) {
 
 // failJobs sends the jobs [from, to), whose keys are their numbers modulo 5, and dead-letters them. It
 // acks the replayed jobs that come before them.
-func (s *fixture) failJobs(from, to int) {
+func (s *fixture) failJobs(r release, from, to int) {
 	client, ctx := s.Connect(), processtest.Context(s.T)
 	producer := must(client.NewProducer())
 	for n := from; n < to; n++ {
@@ -65,5 +65,5 @@ func (s *fixture) failJobs(from, to int) {
 		}
 	}
 	must(0, worker.Close(ctx))
-	s.Ctl.Run(fmt.Sprint("consume jobs.dead --follow -n ", to))
+	s.ctl(r, fmt.Sprint("consume jobs.dead --follow -n ", to))
 }

@@ -42,7 +42,7 @@ var descriptions = []call{
 	`Admin.DescribeTopic "$log"`, `Admin.AwaitLeaders "$log"`, `Admin.ListOffsets "$log", {}`, `Admin.ReadBatches "$log", 0, 0`, `Admin.ReadBatch "$log", 0, 0`,
 	`Admin.DescribeGroup "$log"`, `Admin.ReadGroupOffsets "$log", {"$log": [0]}`, `Admin.QueueConfig "$jobs"`, `Admin.DescribeDeadLetters "$jobs.dead", 0`,
 	`Admin.FindJob {"Topic": "$jobs", "Group": "$jobs", "Offset": 2}`, `Admin.DescribeTransaction "$transaction"`, `Admin.DescribeCaller`,
-	`Admin.Brokers`, `Admin.DescribeCluster`, `Admin.DescribeBroker 1, "settings", null`, `Admin.CanImport`,
+	`Admin.Brokers`, `Admin.DescribeCluster`, `Admin.DescribeBroker 1, "settings", null`, `Admin.CanImport`, `Admin.CheckSupported`,
 	`Admin.TopicChangeLoss "$jobs", {"Set": {"message.ttl.ms": "1s"}}`, `Admin.QueueChangeLoss "$ordered", {"Unset": ["order"]}`,
 	`Admin.PlanCluster "$single"`, `Admin.PreviewCluster "$single"`,
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -103,7 +104,11 @@ func (b *batch) each(n *broker, run func(*application)) {
 // play runs phases to their end. The recovery must then preserve their results.
 func (b *batch) play(n *broker, phases ...int) {
 	if phases[0] == 0 && n.canPreferRacks() {
-		succeed("prefer-racks", b.pulsectl(n.address(), "cluster prefer-racks --execute "+defaultRacks))
+		prefer := b.pulsectl(n.address(), "cluster prefer-racks --execute "+defaultRacks)
+		if n.release != "" { // this build's pulsectl rejects most earlier releases
+			prefer.Path = filepath.Join(b.earlier[n.release], "pulsectl")
+		}
+		succeed("prefer-racks", prefer)
 	}
 	b.each(n, func(a *application) {
 		for _, phase := range phases {
