@@ -178,16 +178,18 @@ func (c *check) checkScheduled(ctx context.Context, sources []sourceTopic) {
 	})
 	c.standbyFailed(err, "topic", "", action, permission)
 	eachInParallel(parallelMax, topics, func(t *topic) {
+		if !c.mirrors[t.name] {
+			return
+		}
 		if at, found := locations[t.name]; found {
 			c.standbyFailed(c.compareScheduled(ctx, t, at), "topic", t.name, action, permission)
-		} else if err == nil && c.mirrors[t.name] {
+		} else if err == nil {
 			c.standbyFailed(c.checkOnlyHere(ctx, t), "topic", t.name, action, permission)
 		}
 	})
 }
 
 func (c *check) compareScheduled(ctx context.Context, t *topic, at location) error {
-	const advice = "Run pulsectl mirror run with --scheduled."
 	export := func(request *proto.ExportScheduledRequest) (*proto.ExportScheduledResponse, error) {
 		return within(ctx, c.Mirror, func(ctx context.Context) (*proto.ExportScheduledResponse, error) {
 			response := new(proto.ExportScheduledResponse)
@@ -207,41 +209,35 @@ func (c *check) compareScheduled(ctx context.Context, t *topic, at location) err
 		}
 	}
 	delayed := len(pending.Positions) > 0 || pending.More
-	if !c.mirrors[t.name] {
-		if !c.options.Scheduled && (delayed || len(source.Schedules) > 0) {
-			c.add(Warning, "topic", t.name, "The topic's delayed messages and cron schedules would stay at the source.", advice)
-		}
-		return nil
-	}
 	here, err := c.scheduledAtDestination(ctx, t)
 	if err != nil {
 		return err
 	}
 	if delayed && here.Copy.BelowOffset == 0 {
-		c.add(Critical, "topic", t.name, "The destination lacks the topic's delayed messages.", advice)
+		c.add(Critical, "topic", t.name, "The destination lacks the topic's delayed messages.", mirrorAdvice)
 	}
 	wanted, has := schedulesByName(source), schedulesByName(here)
 	for name, schedule := range wanted {
 		if has[name] != schedule {
-			c.add(Critical, "topic", t.name+": "+name, "The cron schedule is missing here, or differs.", advice)
+			c.add(Critical, "topic", t.name+": "+name, "The cron schedule is missing here, or differs.", mirrorAdvice)
 		}
 		delete(has, name)
 	}
 	for name := range has {
-		c.add(Critical, "topic", t.name+": "+name, "Only the destination has the cron schedule.", advice)
+		c.add(Critical, "topic", t.name+": "+name, "Only the destination has the cron schedule.", mirrorAdvice)
 	}
 	return nil
 }
 
 // checkOnlyHere finds the scheduled messages of a mirror whose source has no schedule topic.
 func (c *check) checkOnlyHere(ctx context.Context, t *topic) error {
-	const advice = "In a failback, pulsectl mirror run --scheduled removes them. To keep them, create them at the source first."
+	const advice = "In a failback, pulsectl mirror run removes them. To keep them, create them at the source first."
 	here, err := c.scheduledAtDestination(ctx, t)
 	if err != nil {
 		return err
 	}
 	severity := Warning // a migration keeps an unused topic's cron schedules
-	if c.options.Scheduled && (here.EndOffset > 0 || c.failback[t.name]) {
+	if here.EndOffset > 0 || c.failback[t.name] {
 		severity = Critical
 	}
 	for _, s := range here.Schedules {

@@ -31,7 +31,7 @@ func TestCheckComparesAStandbyWithItsSource(t *testing.T) {
 	for _, name := range []string{"shop", "leaver", "intern"} {
 		source.addUser(name, "role:viewer")
 	}
-	m := usersMirror(source, destination, "ops", Options{Scheduled: true}).run(source.ctx)
+	m := usersMirror(source, destination, "ops", Options{}).run(source.ctx)
 	awaitUsers(source, destination)
 	m.awaitCheckpoint()
 	m.stop()

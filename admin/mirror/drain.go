@@ -81,7 +81,7 @@ func (m *Mirror) runningJobs(ctx context.Context, topics []string) (obstacles []
 	return obstacles, err
 }
 
-// holdOwnGroups makes each topic hold the groups that have offsets or partitions in it.
+// holdOwnGroups makes each topic hold the selected groups, and names those that have offsets or partitions in it.
 func (m *Mirror) holdOwnGroups(ctx context.Context, topics []string) ([]Obstacle, error) {
 	readers := map[string][]string{}
 	err := m.eachOwnGroup(ctx, func(g pulsemq.GroupListing) error {
@@ -103,8 +103,8 @@ func (m *Mirror) holdOwnGroups(ctx context.Context, topics []string) ([]Obstacle
 	}
 	return nil, inParallel(parallelMax, topics, func(topic string) error {
 		d, err := m.admin.DescribeTopic(ctx, topic)
-		if err == nil && m.options.HoldGroups {
-			err = m.storeHeldSelection(ctx, &d, true)
+		if err == nil {
+			err = m.holdSelected(ctx, &d)
 		}
 		if held := alsoHolding(&d, readers[topic]); err == nil && held != setting(&d, keyHeld).Value {
 			_, err = m.admin.AlterTopic(ctx, topic, pulsemq.TopicChange{Set: map[string]string{keyHeld: held}})

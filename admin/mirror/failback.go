@@ -1,23 +1,18 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// role is the part that a topic's source plays in a switch between two sites, or in a chain of mirrors.
-// It is zero for any other source.
+// role is the part that a topic's source plays in a switch between two sites. It is zero for any other source.
 type role struct {
 	demoted   bool     // the source starts no jobs, and delivers no scheduled messages
 	drained   []string // the groups that the demoted source holds
 	returning bool     // the source is a promoted copy of the destination's topic
-	waiting   []string // the groups that the source holds as a mirror of a third cluster, where they are running
 }
 
 // roleIn returns the role of a source with the given settings.
@@ -25,11 +20,7 @@ func roleIn(source map[string]string, sourceID, id pulsemq.TopicID) role {
 	if isMirrorOf(source, sourceID) {
 		return role{demoted: true, drained: core.ParseHeldGroups(source[keyHeld])}
 	}
-	r := role{returning: source[keySource] == id.String()}
-	if source[keyMirror] == "true" {
-		r.waiting = core.ParseHeldGroups(source[keyHeld])
-	}
-	return r
+	return role{returning: source[keySource] == id.String()}
 }
 
 // roleOf returns the role that a topic's source had at its last check.
@@ -57,47 +48,13 @@ func (m *Mirror) isRunning(ctx context.Context, g *sourceGroup, c *checkpoint) (
 	if g.queue {
 		return false, nil
 	}
-	return m.hasPartitions(ctx, g, c)
-}
-
-// hasPartitions reports whether a consumer group's members may have a mirrored partition at the source.
-func (m *Mirror) hasPartitions(ctx context.Context, g *sourceGroup, c *checkpoint) (found bool, err error) {
-	note := func(topic string, partitions []int32) {
-		for _, number := range partitions {
-			_, mirrored := c.watermarks[partitionKey{topic, number}]
-			found = found || mirrored
+	assigned, err := m.readAssignments(ctx, []*sourceGroup{g})
+	for _, key := range assigned[g.name] {
+		if _, mirrored := c.watermarks[key]; mirrored || key == unknownPartition {
+			return true, err
 		}
 	}
-	if g.protocol == "consumer" { // only this request includes the partitions that a member is giving up
-		err = askSource(ctx, m, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{g.name}}, func(r *kmsg.ConsumerGroupDescribeResponse) (code int16) {
-			for _, d := range r.Groups {
-				code = cmp.Or(code, d.ErrorCode)
-				for _, member := range d.Members {
-					for _, t := range member.Assignment.TopicPartitions {
-						note(t.Topic, t.Partitions)
-					}
-				}
-			}
-			return code
-		})
-		return found, err
-	}
-	err = askSource(ctx, m, &kmsg.DescribeGroupsRequest{Groups: []string{g.name}}, func(r *kmsg.DescribeGroupsResponse) (code int16) {
-		for _, d := range r.Groups {
-			code = cmp.Or(code, d.ErrorCode)
-			for _, member := range d.Members {
-				var assigned kmsg.ConsumerMemberAssignment
-				if assigned.ReadFrom(member.MemberAssignment) != nil { // it is unknown during a rebalance
-					found = true
-				}
-				for _, t := range assigned.Topics {
-					note(t.Topic, t.Partitions)
-				}
-			}
-		}
-		return code
-	})
-	return found, err
+	return false, err
 }
 
 // wasSetBack reports whether a group's offset at the source may replace a higher one at the destination. That is so if

@@ -155,6 +155,7 @@ func (f *fetcher) fetch(ctx context.Context, claimed []*partition, request *kmsg
 		case part == nil:
 			f.release(ctx, p, failure) // a throttled response omits partitions without an error
 		case part.ErrorCode == 0 && len(part.RecordBatches) == 0 && p.tail == nil && f.trimOffset(p, part) <= p.trimmed:
+			p.failures = 0
 			f.release(ctx, p, nil)
 		default:
 			copying.Add(1)

@@ -31,7 +31,7 @@ func TestAPromotionNamesThePartitionsThatAGroupMaySkip(t *testing.T) {
 	home.create("jobs", 3)
 	home.produce("jobs", 1, "not reached")
 	home.commit("stopped", "jobs", 0)
-	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	runMirror(home, away, Options{}).awaitCheckpoint()
 	away.startKafkaConsumer(kgo.ConsumerGroup("stopped"), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	_, err := home.tryDemote(Options{}, DemoteOptions{})
 	must(t, err)

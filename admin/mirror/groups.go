@@ -48,9 +48,10 @@ type checkpoint struct {
 // stoppedTopic returns the name of a topic whose messages can't be copied, or "". Any group may have
 // written to it, so no offsets are safe in the meantime.
 func (m *Mirror) stoppedTopic() string {
+	topics := m.sortedTopics()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, t := range m.topics {
+	for _, t := range topics {
 		// A deleted topic has no messages left to copy, but it looks the same as a hidden one.
 		if t.state == StateStopped && (t.problem != errDeleted || len(m.hidden.topics) > 0) ||
 			slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.stopped }) {

@@ -13,294 +13,107 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// The destination gives no messages to the groups in a topic's setting mirror.held.groups. A new topic holds all of
-// its groups from the start. A queue group stays held until the promotion. A consumer group is released once it has
-// no consumers at the source and its offsets have been copied, so that it can move ahead of its topic.
-// A consumer group that is already running at the destination isn't held, but is reported (in_use.go).
-// Options.HoldGroups holds more groups, and releases none (held_all.go).
+// The destination gives no messages to a held group until the promotion. A mirror topic has the patterns of the selected
+// groups in mirror.held.selection, so the broker also holds a group that no mirror has seen. mirror.held.groups adds
+// groups by name: those that a demotion has stopped, and those of a second mirror with other patterns.
 
-const keyHeld = proto.TopicConfigMirrorHeldGroups
+const (
+	keyHeld          = proto.TopicConfigMirrorHeldGroups
+	keyHeldSelection = proto.TopicConfigMirrorHeldSelection
+)
 
-// survey has the groups of both clusters.
-type survey struct {
-	source  map[string]*sourceGroup
-	byTopic map[string][]*sourceGroup // the source's groups that have offsets in a topic
-	here    map[string]pulsemq.GroupListing
-	partial bool // some groups or offsets may be missing
-	// partialHere is set if some of the destination's groups may be missing.
-	partialHere bool
+// heldSelection returns the value that this mirror gives keyHeldSelection.
+func (m *Mirror) heldSelection() string {
+	return core.FormatHeldSelection(m.options.Groups.patterns, m.options.Groups.excluded)
 }
 
-// newSurvey adds the destination's groups to those of the source.
-func (m *Mirror) newSurvey(ctx context.Context, groups []*sourceGroup, partial bool) *survey {
-	s := &survey{source: map[string]*sourceGroup{}, byTopic: map[string][]*sourceGroup{},
-		here: map[string]pulsemq.GroupListing{}, partial: partial}
-	for _, g := range groups {
-		if core.GroupNameProblem(g.name) != "" {
-			continue
-		}
-		s.source[g.name] = g
-		for topic := range g.topics() {
-			s.byTopic[topic] = append(s.byTopic[topic], g)
-		}
-	}
-	ctx, cancel := m.request(ctx)
-	defer cancel()
-	for g, err := range m.admin.ListGroups(ctx) {
-		if err != nil {
-			s.partial, s.partialHere = true, true
-			break
-		}
-		s.here[g.Group] = g
-	}
-	return s
-}
-
-// readSurvey reads the groups of both clusters. The rounds report it if that fails.
-func (m *Mirror) readSurvey(ctx context.Context) *survey {
-	request, cancel := m.request(ctx)
-	defer cancel()
-	groups, err := m.source.groups(request, m.options.Groups)
-	m.source.readCommits(request, groups, false, nil)
-	return m.newSurvey(ctx, groups, err != nil)
-}
-
-// hasMembers reports whether the source has listed a group as active.
-func (g *sourceGroup) hasMembers() bool {
-	return g.state != "" && g.state != "Empty" && g.state != "Dead"
-}
-
-// runsAtSource reports whether a group must get no messages at the destination.
-func (g *sourceGroup) runsAtSource() bool { return g.queue || g.hasMembers() }
-
-// heldAtFirst returns the setting for a new topic. A group that has consumers in both clusters is included even
-// without offsets, because they may all be waiting for the topic's first message.
-func (m *Mirror) heldAtFirst(topic string) string {
-	s, held := m.survey(), map[string]bool{}
-	for _, g := range s.byTopic[topic] {
-		held[g.name] = true
-	}
-	for name, g := range s.source {
-		if g.hasMembers() && (s.here[name].Members > 0 || s.partial) {
-			held[name] = true
-		}
-	}
-	doubtful := slices.DeleteFunc(m.doubtfulGroups(s), func(name string) bool { return held[name] })
-	text, _ := core.FormatHeldGroups(m.withAllGroups(topic, s, append(s.ranked(held), doubtful...)))
-	return text
-}
-
-// doubtfulGroups returns the groups that may be reading any topic at the source. Those are the ones whose offsets
-// can't be read and, if a listing is incomplete, the ones that only the destination has listed.
-func (m *Mirror) doubtfulGroups(s *survey) []string {
-	doubtful := map[string]bool{}
-	for name, g := range s.source {
-		if g.err != nil {
-			doubtful[name] = true
-		}
-	}
-	for name := range s.here {
-		if s.partial && s.source[name] == nil && m.options.Groups.Has(name) {
-			doubtful[name] = true
-		}
-	}
-	return s.ranked(doubtful)
-}
-
-// holdBeforeCopying adds the groups that the source holds to a mirror's. If this process isn't copying the topic yet,
-// it also adds those that may be running at the source. It leaves out the others, which may have moved here.
-func (m *Mirror) holdBeforeCopying(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
-	if err := cmp.Or(m.endRelease(ctx, t, d), m.delayCopying(ctx, t, d), m.storeHeldSelection(ctx, d, !m.isCopying(t))); err != nil {
-		return err
-	}
-	t.stored.heldSelection = setting(d, keyHeldSelection).Value
-	groups := m.selectedGroups(t.role.waiting)
-	if !m.isCopying(t) {
-		s := m.survey()
-		for _, g := range s.byTopic[t.name] {
-			groups = append(groups, g.name)
-		}
-		if len(t.stored.held) == 0 { // otherwise an outage at each restart could stop the destination's own groups
-			groups = append(groups, m.doubtfulGroups(s)...)
-		}
-		groups = slices.DeleteFunc(groups, func(name string) bool {
-			g := s.source[name]
-			return g != nil && !g.runsAtSource() && !slices.Contains(t.role.waiting, name)
-		})
-		groups = m.withAllGroups(t.name, s, groups)
-	}
-	groups = slices.DeleteFunc(groups, func(name string) bool {
-		return !slices.Contains(t.stored.held, name) && m.keepsRunning(m.survey(), name)
-	})
-	text := alsoHolding(d, groups)
-	held := core.ParseHeldGroups(text)
-	if slices.Equal(held, t.stored.held) {
+// holdSelected gives a topic this mirror's patterns, removes the groups that it excludes, and updates the description.
+func (m *Mirror) holdSelected(ctx context.Context, d *pulsemq.TopicDescription) error {
+	names, _ := core.FormatHeldGroups(slices.DeleteFunc(heldIn(d), m.options.Groups.excludes))
+	changed := map[string]string{keyHeldSelection: m.heldSelection(), keyHeld: names}
+	maps.DeleteFunc(changed, func(key, value string) bool { return setting(d, key).Value == value })
+	if len(changed) == 0 {
 		return nil
 	}
-	err := m.store(ctx, t.name, map[string]string{keyHeld: text})
-	if err == nil {
-		t.stored.held = held
+	return m.alterAndDescribe(ctx, d, pulsemq.TopicChange{Set: changed})
+}
+
+// holdBeforeCopying makes a mirror topic hold the selected groups. It replaces other patterns only if this process is
+// starting on the topic, so that two mirrors don't keep overwriting each other's.
+func (m *Mirror) holdBeforeCopying(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
+	err := m.endRelease(ctx, t, d)
+	if err == nil && (m.copying(t) == nil || t.stored.heldSelection == "") {
+		err = m.holdSelected(ctx, d)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	t.stored.held, t.stored.heldSelection = heldIn(d), setting(d, keyHeldSelection).Value
+	return m.delayCopying(ctx, t, d)
 }
 
-func (m *Mirror) selectedGroups(groups []string) []string {
-	return slices.DeleteFunc(slices.Clone(groups), func(name string) bool { return !m.options.Groups.Has(name) })
-}
-
-// isCopying reports whether this process already mirrors a topic that is being checked.
-func (m *Mirror) isCopying(t *topic) bool {
+// copying returns the last check of a topic that is being checked again, or nil if this process doesn't mirror it yet.
+func (m *Mirror) copying(t *topic) *checked {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	old := m.topics[t.name]
-	return old != nil && old.id == t.id && old.state == StateMirroring
+	if old := m.topics[t.name]; old != nil && old.id == t.id && old.state == StateMirroring {
+		return new(old.checked)
+	}
+	return nil
 }
 
-// prepareSurvey reads the groups before the check of a topic that is new or has failed. While a partition is offline,
-// that can take as long as the check's own timeout.
-func (m *Mirror) prepareSurvey(name string) {
-	m.mu.Lock()
-	t := m.topics[name]
-	needed := t == nil || t.state == StateUnreadable || t.failure != nil
-	m.mu.Unlock()
-	if needed && m.mode == modeRun {
-		m.survey()
-	}
-}
-
-// ranked sorts groups by their need to be held, because the setting may have no room for all.
-func (s *survey) ranked(groups map[string]bool) []string {
-	rank := func(name string) int {
-		switch g := s.source[name]; {
-		case g != nil && g.queue:
-			return 0
-		case g != nil && g.hasMembers():
-			return 1
-		}
-		return 2
-	}
-	return slices.SortedFunc(maps.Keys(groups), func(a, b string) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a, b)) })
-}
-
-// holdGroups updates the topics' held groups, and removes the consumers that had joined one before it was held.
-// The topics must be older than the checkpoint, so that it has all of their offsets.
-func (m *Mirror) holdGroups(ctx context.Context, c *checkpoint) error {
-	s := m.newSurvey(ctx, c.groups, c.partial || m.namePartitions)
-	topics := m.mirroringTopics()
-	err := inParallel(parallelMax, topics, func(t *topic) error { return m.storeHeld(ctx, t, s) })
-	joined := map[string]bool{}
-	var watched []*topic
-	for _, t := range topics {
-		hasConsumers := false
-		for _, group := range m.heldBy(t.name) {
-			if g := s.here[group]; g.Members == 0 || g.Kind == pulsemq.GroupQueue {
-				continue
-			}
-			if hasConsumers = true; !joined[group] {
-				joined[group] = true
-				if failure := m.replaceHeldOffsets(ctx, group, []string{t.name}, nil); !errors.Is(failure, pulsemq.ErrGroupNotEmpty) {
-					err = cmp.Or(err, failure)
-				}
-			}
-		}
-		if hasConsumers {
-			watched = append(watched, t)
-		}
-	}
-	eachInParallel(parallelMax, watched, func(t *topic) { m.watchDemotion(ctx, t) })
-	return cmp.Or(err, m.eachGroupInUse(ctx, s, topics, func(_, group string) error { return inUseError(group) }))
+// holdGroups makes sure that none of the source's groups, and no held group, reads at the destination.
+func (m *Mirror) holdGroups(ctx context.Context, groups []*sourceGroup) error {
+	s, topics := m.newSurvey(ctx, groups), m.mirroringTopics()
+	return cmp.Or(
+		inParallel(parallelMax, topics, func(t *topic) error { return m.holdByName(ctx, t, s.byTopic[t.name]) }),
+		inParallel(parallelMax, s.activeHere(), func(group string) error { return m.removeReaders(ctx, group) }),
+		m.eachGroupInUse(ctx, s, topics, func(_, group string) error { return inUseError(group) }))
 }
 
 func (m *Mirror) mirroringTopics() []*topic {
 	return slices.DeleteFunc(m.sortedTopics(), func(t *topic) bool { return !m.isMirroring(t) })
 }
 
-// storeHeld brings a topic's held groups up to date.
-func (m *Mirror) storeHeld(ctx context.Context, t *topic, s *survey) error {
-	if _, changed := m.groupsToHold(t.name, s, m.roleOf(t.name).waiting); !changed {
+// holdByName adds those of a topic's groups that another mirror's patterns leave out.
+func (m *Mirror) holdByName(ctx context.Context, t *topic, groups []*sourceGroup) error {
+	var missing []string
+	for _, g := range groups {
+		if !m.holds(t.name, g.name) {
+			missing = append(missing, g.name)
+		}
+	}
+	if len(missing) == 0 {
 		return nil
 	}
-	if _, err := m.confirmMirror(ctx, t); err != nil { // another mirror may have added its own groups
-		return err
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	d, err := m.admin.DescribeTopic(ctx, t.name)
+	t.stale.Store(true)
+	if held := alsoHolding(&d, missing); err == nil && stateOf(&d) == StateMirroring && held != setting(&d, keyHeld).Value {
+		return m.store(ctx, t.name, map[string]string{keyHeld: held})
 	}
-	// The source may hold other groups than at the topic's last check.
-	source, err := within(ctx, m, func(ctx context.Context) (map[string]string, error) { return m.source.settings(ctx, t.name) })
-	waiting := roleIn(source, t.sourceID, t.id).waiting
-	if err != nil && !lasting(err) {
-		waiting = m.heldBy(t.name)
+	return err
+}
+
+// removeReaders removes a consumer group's members if they have partitions of a topic that holds the group. They got
+// those before the hold, or during a promotion.
+func (m *Mirror) removeReaders(ctx context.Context, group string) error {
+	reading, err := within(ctx, m, func(ctx context.Context) ([]string, error) { return m.assignedTopics(ctx, group) })
+	var holding []string
+	for _, t := range m.mirroringTopics() {
+		if slices.Contains(reading, t.name) && m.holds(t.name, group) {
+			holding = append(holding, t.name)
+			m.watchDemotion(ctx, t)
+		}
 	}
-	if !slices.Equal(waiting, m.roleOf(t.name).waiting) {
-		t.stale.Store(true)
+	if len(holding) > 0 {
+		err = m.replaceHeldOffsets(ctx, group, holding, nil)
 	}
-	text, changed := m.groupsToHold(t.name, s, waiting)
-	if !changed {
+	if errors.Is(err, pulsemq.ErrGroupNotEmpty) || errors.Is(err, pulsemq.ErrUnknownGroup) {
 		return nil
 	}
-	if err := m.store(ctx, t.name, map[string]string{keyHeld: text}); err != nil {
-		return err
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	t.stored.held = core.ParseHeldGroups(text)
-	return nil
-}
-
-// groupsToHold returns the setting that a topic should have, and whether it differs from the stored one. waiting
-// lists the groups that the source holds.
-func (m *Mirror) groupsToHold(topic string, s *survey, waiting []string) (text string, changed bool) {
-	stored, held := m.heldBy(topic), map[string]bool{}
-	for _, group := range m.selectedGroups(waiting) {
-		held[group] = true
-	}
-	for _, group := range stored {
-		if !m.mayRelease(topic, group, s) {
-			held[group] = true
-		}
-	}
-	for _, g := range s.byTopic[topic] {
-		if g.runsAtSource() {
-			held[g.name] = true
-		}
-	}
-	maps.DeleteFunc(held, func(group string, _ bool) bool { return !slices.Contains(stored, group) && m.keepsRunning(s, group) })
-	groups := s.ranked(held)
-	if m.options.HoldGroups { // the stored order says which groups were needed last
-		groups = m.withAllGroups(topic, s, slices.Concat(stored, groups))
-	}
-	text, count := core.FormatHeldGroups(groups)
-	return text, !slices.Equal(slices.Sorted(slices.Values(groups[:count])), slices.Sorted(slices.Values(stored)))
-}
-
-// mayRelease reports whether a held group may start at the destination.
-func (m *Mirror) mayRelease(topic, group string, s *survey) bool {
-	g := s.source[group]
-	switch {
-	case m.options.HoldGroups || s.partial || !m.options.Groups.Has(group):
-		return false
-	case g == nil:
-		here, exists := s.here[group]
-		return !exists || here.Kind != pulsemq.GroupQueue
-	case m.roleOf(topic).returning || m.roleOf(topic).demoted: // its consumers are only moving between the sites
-		return false
-	case g.runsAtSource() || g.err != nil || m.hasProvisional:
-		return false
-	}
-	for key, committed := range g.commits {
-		if copied, has := m.copied[group][key]; key.topic == topic && (!has || copied.offset < committed.offset) {
-			return false
-		}
-	}
-	return true
-}
-
-// heldBy returns the groups that a topic holds.
-func (m *Mirror) heldBy(topic string) []string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if t := m.topics[topic]; t != nil {
-		return t.stored.held
-	}
-	return nil
+	return err
 }
 
 // holds reports whether a topic holds a group, by name or by pattern.

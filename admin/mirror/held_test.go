@@ -126,7 +126,7 @@ func TestWorkersThatWaitAtTheStandbyRunOnlyUnfinishedJobs(t *testing.T) {
 		source.finish(group, 1)
 	}
 	destination.awaitMember("native")
-	m := runMirror(source, destination, Options{})
+	m := runMirror(source, destination, Options{Groups: Select(nil, []string{"local"})})
 	local.await(t, "local", "a", "b", "c")
 	m.awaitCheckpoint()
 	for group := range waiting { // the mirror copies the state of a group that has members
@@ -161,7 +161,7 @@ func TestConsumersThatWaitAtTheStandbyContinueAtTheSourcesOffsets(t *testing.T) 
 	destination.awaitMember("native")
 	destination.awaitMember("pattern")
 	local := destination.startConsumer("local", pulsemq.GroupTopics("jobs"))
-	m := runMirror(source, destination, Options{})
+	m := runMirror(source, destination, Options{Groups: Select(nil, []string{"local"})})
 	local.await(t, "local", "a", "b", "c")
 	for group, member := range members {
 		must(t, member.CommitRecords(source.ctx, &kgo.Record{Topic: "jobs", Offset: 1, LeaderEpoch: -1}))
@@ -170,8 +170,6 @@ func TestConsumersThatWaitAtTheStandbyContinueAtTheSourcesOffsets(t *testing.T) 
 	m.awaitCheckpoint()
 	wantGroupProblem(source, destination, "")
 
-	members["native"].Close() // a group may move ahead of its topic
-	waiting["native"].await(t, "native", "c")
 	m.stop()
 	destination.force()
 	for group, in := range waiting {

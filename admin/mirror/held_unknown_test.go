@@ -23,7 +23,7 @@ func TestAWaitingConsumerDoesNotBlockTheCopyOfAQueueGroupWithItsName(t *testing.
 	home, away := startFixture(t), startFixture(t)
 	home.create("jobs", 1)
 	home.produce("jobs", 0, "a")
-	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	runMirror(home, away, Options{}).awaitCheckpoint()
 	away.startConsumer("workers", pulsemq.GroupTopics("jobs"))
 	processtest.Eventually(t, func() error {
 		_, err := away.admin.DescribeGroup(away.ctx, "workers")

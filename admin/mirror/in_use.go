@@ -18,17 +18,6 @@ var errInUse = errors.New("it has consumers at the destination, so its state can
 
 func inUseError(group string) error { return fmt.Errorf("group %s: %w", core.Quote(group), errInUse) }
 
-// keepsRunning reports whether a topic must not begin to hold a group, because its consumers may be reading at the
-// destination. They could be filling a local cache, and the source's offsets would make them skip messages. Workers
-// are stopped anyway, because they would run the source's jobs again.
-func (m *Mirror) keepsRunning(s *survey, group string) bool {
-	if g := s.source[group]; m.options.HoldGroups || g != nil && g.queue {
-		return false
-	}
-	here, listed := s.here[group]
-	return here.Members > 0 && here.Kind != pulsemq.GroupQueue || !listed && s.partialHere
-}
-
 // eachGroupInUse calls found for each group that runs at the source, and is also in use at the destination. It
 // returns the first error.
 func (m *Mirror) eachGroupInUse(ctx context.Context, s *survey, topics []*topic, found func(topic, group string) error) (failure error) {
@@ -37,7 +26,7 @@ func (m *Mirror) eachGroupInUse(ctx context.Context, s *survey, topics []*topic,
 	described := map[string]pulsemq.GroupDescription{}
 	for _, t := range topics {
 		for _, g := range s.byTopic[t.name] {
-			if !g.runsAtSource() || s.here[g.name].Members == 0 {
+			if !g.queue && !g.hasMembers() || s.here[g.name].Members == 0 {
 				continue
 			}
 			d, known := described[g.name]
@@ -72,7 +61,7 @@ func (m *Mirror) addGroupsInUse(ctx context.Context, statuses []TopicStatus) {
 
 // checkGroupsInUse reports the groups that are in use in the topics that the destination already mirrors.
 func (c *check) checkGroupsInUse(ctx context.Context, groups []*sourceGroup) {
-	s := c.newSurvey(ctx, groups, false)
+	s := c.newSurvey(ctx, groups)
 	var names []string
 	for name, readers := range s.byTopic {
 		for _, g := range readers {

@@ -140,6 +140,6 @@ func (t *topic) compareEnds(marks map[partitionKey]int64) (complete bool, _ erro
 	if len(t.leaders) <= promotedOffsetsMax { // otherwise the ends are sums
 		where += " in " + strings.Join(ranges, ", ")
 	}
-	return complete, fmt.Errorf("the source has messages that were not copied before the promotion: %s; stop its producers, send those messages again (except delayed messages and cron runs that --scheduled has copied: cancel those at the source), and run pulsectl topic alter %s --unset %s",
+	return complete, fmt.Errorf("the source has messages that were not copied before the promotion: %s; stop its producers, send those messages again (except delayed messages and cron runs that were copied: cancel those at the source), and run pulsectl topic alter %s --unset %s",
 		where, core.Quote(t.name), keyPromoted)
 }

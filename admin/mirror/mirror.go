@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -52,7 +53,7 @@ type Mirror struct {
 	writers, positioners chan struct{} // semaphores
 	buffered             atomic.Int64  // bytes that have been fetched but not written
 
-	survey func() *survey // reads the groups once for all the topics that updateTopics creates
+	activeHere func() []string // calls survey.activeHere once for all the topics that updateTopics checks
 
 	warnOfACLs, warnOfSelection sync.Once
 	compressed                  sync.Map // the topics that warnOfCompression has logged
@@ -108,11 +109,11 @@ func New(source *Source, admin *pulsemq.Admin, o Options) *Mirror {
 		standby: standby{deadLetterTopics: map[string]bool{}}}
 }
 
-// Run mirrors until ctx is done. It fails only if it cannot reach the source at the start, or if that is
-// too old. Other problems are logged and retried, and Status reports them.
+// Run mirrors until ctx is done. It waits for a source that is down, and fails only if the source doesn't fit the
+// configuration at startup. Other problems are logged and retried, and Status reports them.
 func (m *Mirror) Run(ctx context.Context) error {
 	m.mode = modeRun
-	topics, err := m.connect(ctx)
+	topics, err := m.awaitSource(ctx)
 	if err != nil && ctx.Err() == nil {
 		return err
 	}
@@ -133,6 +134,31 @@ func (m *Mirror) Run(ctx context.Context) error {
 		core.Sleep(ctx, m.options.Interval)
 	}
 	return nil
+}
+
+// awaitSource calls connect until the source is up.
+func (m *Mirror) awaitSource(ctx context.Context) ([]sourceTopic, error) {
+	for wait := retryWaitMin; ; wait = min(2*wait, retryWaitMax) {
+		topics, err := m.connect(ctx)
+		if err == nil {
+			err = m.checkUsersChoice(ctx)
+		}
+		if !isDown(err) || ctx.Err() != nil {
+			return topics, err
+		}
+		m.warn("waiting for the source", err)
+		core.Sleep(ctx, wait)
+	}
+}
+
+// isDown reports whether the source was unreachable or not ready. One that closes a connection is up, and most likely
+// needs TLS or a password.
+func isDown(err error) bool {
+	if e, ok := errors.AsType[*net.OpError](err); ok && (e.Op == "dial" || e.Timeout()) {
+		return true
+	}
+	code, _ := proto.CodeOf(err)
+	return errors.Is(err, context.DeadlineExceeded) || kerr.IsRetriable(err) || code.Retriable()
 }
 
 // connect returns the source's selected topics. It makes one attempt for each address, because the
@@ -185,10 +211,9 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 		var err error
 		c.groups, err = m.readGroups(ctx, false)
 		c.partial = !report("cannot read the groups' offsets; retrying", err)
-		report("cannot keep a group from running at the destination; retrying", m.holdGroups(ctx, c))
-	} else if m.options.HoldGroups {
-		report("cannot keep a group from running at the destination; retrying", m.holdNewGroups(ctx))
+		report("cannot read the groups' assignments; retrying", m.markSubscriptions(ctx, c.groups))
 	}
+	report("cannot keep a group from running at the destination; retrying", m.holdGroups(ctx, c.groups))
 	updateErr := m.updateTopics(ctx, all)
 	updated := report("cannot update the topics; retrying", updateErr)
 	listed := updated || errors.As(updateErr, &topicError{})
@@ -214,15 +239,19 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 			m.pending.overtaken = true
 		}
 	}
+	var heldUp error
 	if topic := m.stoppedTopic(); topic != "" {
-		m.pending = nil
-		m.warn("the groups' offsets are provisional, because their output may be missing", errStopped, "topic", topic)
+		m.pending, heldUp = nil, heldUpError(topic)
+		m.warn("the groups' offsets are provisional, because their output may be missing", heldUp, "topic", topic)
 	} else if m.pending == nil && reading && complete && m.completeWatermarks(c) {
 		m.pending = c
 	}
 	m.findLateWrites(ctx)
 	m.mu.Lock()
 	m.roundErr = failure
+	for _, t := range m.topics {
+		t.heldUp = heldUp
+	}
 	m.mu.Unlock()
 	m.storeFindings(ctx, all)
 }
@@ -250,7 +279,10 @@ func (m *Mirror) startPartitions(ctx context.Context) (started []*partition) {
 	return started
 }
 
-var errStopped = errors.New("a topic has stopped; fix it, or leave it out with --exclude-topic")
+func heldUpError(stopped string) error {
+	return fmt.Errorf("a failover would repeat all work since topic %s has stopped; fix that topic, or leave it out with --exclude-topic",
+		core.Quote(stopped))
+}
 
 // writeOffsets writes a checkpoint's offsets, and records the result.
 func (m *Mirror) writeOffsets(ctx context.Context, c *checkpoint) {

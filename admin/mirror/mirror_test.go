@@ -348,7 +348,7 @@ func TestClusterIsNotMirroredIntoItself(t *testing.T) {
 	}
 }
 
-func TestUnreachableSourceFailsAtTheStart(t *testing.T) {
+func TestAWrongPortFailsAtTheStart(t *testing.T) {
 	destination := startFixture(t)
 	broker := processtest.Start(t, "kafka.port=0")
 	source := connect(t, broker)

@@ -56,7 +56,7 @@ func TestAPromotionKeepsANegativeCommitInAnEmptyPartition(t *testing.T) {
 	home, away := startFixture(t), startFixture(t)
 	home.create("t", 1)
 	home.commitWithKafka("g", -1)
-	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	runMirror(home, away, Options{}).awaitCheckpoint()
 	away.force()
 	away.wantWithKafka("g", -1)
 }

@@ -26,14 +26,10 @@ type Options struct {
 	Replicas uint16
 	// KeepHistory keeps messages that the source has deleted, and never shortens the retention.
 	KeepHistory bool
-	// Scheduled copies a PulseMQ source's delayed messages and cron schedules. A topic that already has a copy
-	// of them is kept up to date anyway.
-	Scheduled bool
-	// HoldGroups keeps all selected groups from running at the destination until the promotion. It needs feature level 13.
-	// In a demotion, it also holds the selected groups that don't exist yet, which needs level 14.
-	HoldGroups bool
 	// Users makes the destination's users, passwords, roles, permissions and quotas match a PulseMQ source's.
 	Users bool
+	// UsersUndecided makes Run fail if it could copy users, because the operator has not said whether it should.
+	UsersUndecided bool
 	// KeepUsers names the destination's own principals, such as user:ops, which Users leaves as they are.
 	KeepUsers []string
 

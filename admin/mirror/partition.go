@@ -21,7 +21,7 @@ const (
 )
 
 // partition is one partition that is being mirrored. Mirror.mu guards its fields. One goroutine at a
-// time claims it by setting busy. Only that goroutine changes start, next, tail, blank and
+// time claims it by setting busy. Only that goroutine changes start, next, tail, blank, failures and
 // warnedOfTombstones, so it may read them without the lock.
 type partition struct {
 	key   partitionKey
@@ -45,7 +45,7 @@ type partition struct {
 
 	err      error // why the last attempt failed
 	stopped  bool  // the error is permanent
-	failures int
+	failures int   // since it last advanced or was caught up; reading the tail again doesn't show that later reads work
 	retryAt  time.Time
 
 	// The source's states when they were last copied.
@@ -216,7 +216,7 @@ func (m *Mirror) release(ctx context.Context, p *partition, err error) {
 	m.mu.Lock()
 	p.busy, p.err = false, err
 	if err == nil {
-		p.failures, p.fetched = 0, p.fetched || ctx.Err() == nil
+		p.fetched = p.fetched || ctx.Err() == nil
 	} else {
 		p.positioned, p.stopped = false, errors.As(err, &permanent{})
 		p.retryAt = time.Now().Add(min(retryWaitMin<<min(p.failures, 10), retryWaitMax))

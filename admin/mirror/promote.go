@@ -138,7 +138,7 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 		return p, err
 	}
 	stop()
-	if err := m.startGroups(ctx, c, o.Wait); err != nil {
+	if err := m.startGroups(ctx, p.Topics, m.stoppedAtSource(c), o.Wait); err != nil {
 		return nil, fmt.Errorf("cannot prepare the groups that lack an offset: %w; nothing was promoted, so run the command again", err)
 	}
 	if err := p.execute(ctx, m); err != nil {
@@ -151,7 +151,7 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 	}
 	for key, mark := range marks {
 		if copied := c.watermarks[key]; mark > copied {
-			return p, fmt.Errorf("the topics were promoted, but topic %s partition %d has received messages at the source since then (offsets %d to %d); stop its producer, and send those messages again (except delayed messages and cron runs that --scheduled has copied: cancel those at the source)",
+			return p, fmt.Errorf("the topics were promoted, but topic %s partition %d has received messages at the source since then (offsets %d to %d); stop its producer, and send those messages again (except delayed messages and cron runs that were copied: cancel those at the source)",
 				core.Quote(key.topic), key.number, copied, mark-1)
 		}
 	}
@@ -224,7 +224,7 @@ func (m *Mirror) Force(ctx context.Context, execute bool, wait time.Duration) (*
 	if execute && len(p.Topics) > 0 {
 		// Held consumers start as soon as their topic is promoted. If this fails, the next call reports it.
 		_ = m.resetProvisional(ctx, p, true)
-		if err := m.startOwnGroups(ctx, p.Topics, wait); err != nil && ctx.Err() == nil { // a failover must not depend on it
+		if err := m.startGroups(ctx, p.Topics, nil, wait); err != nil && ctx.Err() == nil { // a failover must not depend on it
 			m.options.Log.Warn("cannot prepare the groups that lack an offset; start their consumers before the producers", "error", err)
 		}
 		if err := p.execute(ctx, m); err != nil {

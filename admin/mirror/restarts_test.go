@@ -75,7 +75,7 @@ func TestAGroupThatStartsOverAfterASwitchIsFollowedByTheOldSite(t *testing.T) {
 	back := runMirror(away, home, Options{})
 	back.awaitCheckpoint()
 	must(t, away.admin.DeleteGroup(away.ctx, "g"))
-	home.awaitSetting("t", keyHeld, "")
+	back.awaitCheckpoint()
 	away.advance("g", "t", 1)
 	back.awaitCheckpoint()
 	home.wantOffsets("g", map[string]int64{"t": 1})

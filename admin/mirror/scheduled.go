@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/jobstate"
@@ -36,9 +35,7 @@ var (
 // scheduledCopy is the progress of a topic's scheduled messages. The source forgets a cancellation within
 // seconds, so the mirror finds the canceled messages by comparing the two clusters' lists.
 type scheduledCopy struct {
-	wanted, checked bool // see wantsScheduled
-	cleared         bool // see clearScheduled
-	warning         sync.Once
+	cleared bool // see clearScheduled
 
 	end int64 // the destination has the messages below this offset
 
@@ -72,9 +69,6 @@ func (r *stateReader) copyScheduled(ctx context.Context, topics []*topic) error 
 		if !found {
 			return scheduledError(t, r.clearScheduled(ctx, t))
 		}
-		if wanted, err := r.wantsScheduled(ctx, t); !wanted {
-			return scheduledError(t, err)
-		}
 		s := scheduleTopic{&t.scheduled, r.atSource(at), r.scheduleTopicOf(t), at.id, r.mode == modePromote, r.options.Users}
 		changes, err := s.update(ctx)
 		if err != nil {
@@ -85,27 +79,6 @@ func (r *stateReader) copyScheduled(ctx context.Context, topics []*topic) error 
 		r.checkpoint.scheduled[t] = changes
 		return nil
 	})
-}
-
-// wantsScheduled reports whether a topic's scheduled messages are copied. A copy that has begun must continue, or
-// it would deliver messages that the source has since delivered or canceled. So would a topic that has its own from
-// before a demotion. A demoted source's messages must be copied, because it no longer delivers them.
-func (m *Mirror) wantsScheduled(ctx context.Context, t *topic) (bool, error) {
-	s := &t.scheduled
-	if s.wanted = s.wanted || m.options.Scheduled || m.roleOf(t.name).demoted; s.wanted || s.checked {
-		return s.wanted, nil
-	}
-	stored, err := m.scheduledAtDestination(ctx, t)
-	if err != nil {
-		return false, err
-	}
-	if s.wanted, s.checked = stored.EndOffset > 0 || stored.Copy.BelowOffset > 0 || len(stored.Schedules) > 0, true; !s.wanted {
-		s.warning.Do(func() {
-			m.options.Log.Warn("the topic's delayed messages and cron schedules stay at the source; to copy them, add --scheduled",
-				"topic", t.name)
-		})
-	}
-	return s.wanted, nil
 }
 
 // scheduledAtDestination returns the summary of a mirror's schedule topic, without creating that topic.

@@ -15,9 +15,8 @@ import (
 
 // clearScheduled removes the destination's own scheduled messages if the source has no schedule topic. If there are
 // only cron schedules, it does so only in a failback. Otherwise they were prepared for an unused topic's promotion.
-// It needs --scheduled, because a site that mirrors without that flag has their only copy.
 func (m *Mirror) clearScheduled(ctx context.Context, t *topic) error {
-	if t.scheduled.cleared || !m.options.Scheduled {
+	if t.scheduled.cleared {
 		return nil
 	}
 	stored, err := m.scheduledAtDestination(ctx, t)

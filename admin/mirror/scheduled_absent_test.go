@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -15,7 +14,7 @@ func failOverWithUncopiedSchedules(t *testing.T) (home, away *fixture) {
 	home, away = startFixture(t), startFixture(t)
 	home.create("jobs", 1)
 	home.produce("jobs", 0, "copied")
-	m := runMirror(home, away, Options{Scheduled: true})
+	m := runMirror(home, away, Options{})
 	m.awaitCheckpoint()
 	m.stop()
 	home.send(delayed("uncopied", time.Hour))
@@ -26,40 +25,35 @@ func failOverWithUncopiedSchedules(t *testing.T) (home, away *fixture) {
 	return home, away
 }
 
-func TestAFailbackReplacesScheduledMessagesIfAskedOrIfTheSourceHasSome(t *testing.T) {
+func TestAFailbackReplacesScheduledMessages(t *testing.T) {
 	for _, first := range []string{"never", "before the mirror", "after the mirror"} {
-		for _, scheduled := range []bool{false, true} {
-			t.Run(fmt.Sprintf("the source schedules %s, Scheduled=%v", first, scheduled), func(t *testing.T) {
-				home, away := failOverWithUncopiedSchedules(t)
-				var want []string
-				if !scheduled {
-					want = home.pending()
+		t.Run("the source schedules "+first, func(t *testing.T) {
+			home, away := failOverWithUncopiedSchedules(t)
+			var want []string
+			scheduleIf := func(when string) {
+				if first == when {
+					away.send(delayed("new", time.Hour))
+					away.setCron("new")
+					want = away.pending()
 				}
-				scheduleIf := func(when string) {
-					if first == when {
-						away.send(delayed("new", time.Hour))
-						away.setCron("new")
-						want = away.pending()
-					}
+			}
+			expect := func(when string) {
+				t.Helper()
+				if got := home.pending(); !slices.Equal(got, want) {
+					t.Fatalf("%s, home has the scheduled messages %v, want %v", when, got, want)
 				}
-				expect := func(when string) {
-					t.Helper()
-					if got := home.pending(); !slices.Equal(got, want) {
-						t.Fatalf("%s, home has the scheduled messages %v, want %v", when, got, want)
-					}
-				}
-				scheduleIf("before the mirror")
-				m := runMirror(away, home, Options{Scheduled: scheduled})
-				m.awaitCheckpoint()
-				expect("as the standby")
-				scheduleIf("after the mirror")
-				m.awaitCheckpoint()
-				away.switchTo(home)
-				expect("after the failback")
-				home.send(delayed("due", time.Second))
-				home.wantRun("copied/1", "due/1")
-			})
-		}
+			}
+			scheduleIf("before the mirror")
+			m := runMirror(away, home, Options{})
+			m.awaitCheckpoint()
+			expect("as the standby")
+			scheduleIf("after the mirror")
+			m.awaitCheckpoint()
+			away.switchTo(home)
+			expect("after the failback")
+			home.send(delayed("due", time.Second))
+			home.wantRun("copied/1", "due/1")
+		})
 	}
 }
 
@@ -68,29 +62,25 @@ func TestCheckFindsScheduledMessagesThatTheSourceNeverHad(t *testing.T) {
 	m := newMirror(away, home, Options{})
 	m.mode = modeRun
 	must(t, m.findTopics(home.ctx)) // it continues the topic, but copies nothing
-	found, err := newMirror(away, home, Options{Scheduled: true}).Check(home.ctx)
+	found, err := newMirror(away, home, Options{}).Check(home.ctx)
 	must(t, err)
 	found = slices.DeleteFunc(found, func(d Difference) bool { return d.Kind != "topic" })
 	wantDifferences(t, found, "[jobs] Only the destination has delayed messages", "[jobs: uncopied] Only the destination has the cron")
 }
 
 func TestAMigrationKeepsTheCronSchedulesOfAnUnusedTopic(t *testing.T) {
-	for _, scheduled := range []bool{false, true} {
-		t.Run(fmt.Sprint("Scheduled=", scheduled), func(t *testing.T) {
-			source, destination := startFixture(t), startFixture(t)
-			source.create("jobs", 1)
-			destination.create("jobs", 1)
-			destination.setCron("own")
-			runMirror(source, destination, Options{Scheduled: scheduled}).awaitCheckpoint()
-			found, err := newMirror(source, destination, Options{Scheduled: scheduled}).Check(source.ctx)
-			must(t, err)
-			wantDifferences(t, slices.DeleteFunc(found, func(d Difference) bool { return d.Kind != "topic" }),
-				"warning topic [jobs: own] Only the destination has the cron")
-			source.switchTo(destination)
-			if got := destination.pending(); len(got) != 1 {
-				t.Errorf("got the schedules %v, want the destination's own", got)
-			}
-		})
+	source, destination := startFixture(t), startFixture(t)
+	source.create("jobs", 1)
+	destination.create("jobs", 1)
+	destination.setCron("own")
+	runMirror(source, destination, Options{}).awaitCheckpoint()
+	found, err := newMirror(source, destination, Options{}).Check(source.ctx)
+	must(t, err)
+	wantDifferences(t, slices.DeleteFunc(found, func(d Difference) bool { return d.Kind != "topic" }),
+		"warning topic [jobs: own] Only the destination has the cron")
+	source.switchTo(destination)
+	if got := destination.pending(); len(got) != 1 {
+		t.Errorf("got the schedules %v, want the destination's own", got)
 	}
 }
 
@@ -108,11 +98,11 @@ func TestAFailbackRemovesACronScheduleWithoutDelayedMessages(t *testing.T) {
 	idle := newMirror(away, home, Options{})
 	idle.mode = modeRun
 	must(t, idle.findTopics(home.ctx)) // it continues the topic, but copies nothing
-	found, err := newMirror(away, home, Options{Scheduled: true}).Check(home.ctx)
+	found, err := newMirror(away, home, Options{}).Check(home.ctx)
 	must(t, err)
 	wantDifferences(t, slices.DeleteFunc(found, func(d Difference) bool { return d.Kind != "topic" }),
 		"critical topic [jobs: uncopied] Only the destination has the cron")
-	runMirror(away, home, Options{Scheduled: true}).awaitCheckpoint()
+	runMirror(away, home, Options{}).awaitCheckpoint()
 	if got := home.pending(); len(got) > 0 {
 		t.Errorf("got the schedules %v, want none", got)
 	}

@@ -45,8 +45,9 @@ var Mechanisms = []string{"scram-sha-256", "scram-sha-512", "plain"}
 
 // Source is a client of the source cluster. It speaks the Kafka protocol.
 type Source struct {
-	client *kgo.Client
-	seeds  []string
+	client         *kgo.Client
+	seeds          []string
+	hasCredentials bool
 
 	isPulseMQ atomic.Bool // known once a topic's settings have been read
 }
@@ -85,7 +86,7 @@ func NewSource(c SourceConfig) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Source{client: client, seeds: seeds}, nil
+	return &Source{client: client, seeds: seeds, hasCredentials: c.User != "" || c.TokenFile != "" || c.Cert != ""}, nil
 }
 
 // checkPlaintextToken returns an error unless an address may get a bearer token without TLS.

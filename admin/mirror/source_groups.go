@@ -44,6 +44,11 @@ func (g *sourceGroup) topics() map[string]bool {
 	return topics
 }
 
+// hasMembers reports whether the source has listed a group as active.
+func (g *sourceGroup) hasMembers() bool {
+	return g.state != "" && g.state != "Empty" && g.state != "Dead"
+}
+
 // hasOffset reports whether a group has a commit in a partition, which may be negative.
 func (g *sourceGroup) hasOffset(key partitionKey) bool {
 	_, committed := g.commits[key]
@@ -159,7 +164,7 @@ func noteOffsets(groups map[string]*sourceGroup, request *kmsg.OffsetFetchReques
 // active reports whether a group has members.
 func (s *Source) active(ctx context.Context, g *sourceGroup) (bool, error) {
 	if g.state != "" {
-		return g.state != "Empty" && g.state != "Dead", nil
+		return g.hasMembers(), nil
 	}
 	request := kmsg.NewPtrDescribeGroupsRequest()
 	request.Groups = []string{g.name}

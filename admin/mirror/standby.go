@@ -56,7 +56,7 @@ func (m *Mirror) checkStandby(topics []*topic) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range topics {
-		t.scheduled.written, t.scheduled.checked, t.scheduled.cleared = nil, false, false
+		t.scheduled.written, t.scheduled.cleared = nil, false
 		for _, p := range t.partitions {
 			maps.DeleteFunc(p.archives, func(group string, _ *archives) bool { return p.jobs[group] == nil })
 			p.jobs, p.deadLetters = nil, nil

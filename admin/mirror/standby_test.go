@@ -148,7 +148,7 @@ func eachRecovery(t *testing.T, fill func(source *fixture), check func(destinati
 	})
 	t.Run("promotion", func(t *testing.T) {
 		destination := startFixture(t, settings...)
-		m := runMirror(source, destination, Options{Scheduled: true, Groups: Select(nil, []string{"*"})})
+		m := runMirror(source, destination, Options{Groups: Select(nil, []string{"*"})})
 		m.awaitCheckpoint()
 		m.stop()
 		o := promptly(nil)
@@ -160,7 +160,7 @@ func eachRecovery(t *testing.T, fill func(source *fixture), check func(destinati
 	t.Run("forced", func(t *testing.T) {
 		standby := processtest.Start(t, settings...)
 		destination := connect(t, standby)
-		m := runMirror(source, destination, Options{Scheduled: true})
+		m := runMirror(source, destination, Options{})
 		m.awaitCheckpoint()
 		node.Crash()
 		m.stop()
@@ -268,11 +268,11 @@ func TestStandbyFollowsRequeuesAndResets(t *testing.T) {
 	source.create("jobs", 1)
 	source.produce("jobs", 0, "done", "again", "retry", "dead")
 	source.work(4, byName)
-	m := runMirror(source, destination, Options{Scheduled: true})
+	m := runMirror(source, destination, Options{})
 	m.awaitCheckpoint()
 	m.stop()
 	source.commit("workers", "jobs", 1)
-	m = runMirror(source, destination, Options{Scheduled: true})
+	m = runMirror(source, destination, Options{})
 	destination.awaitCommitted("workers", "jobs", 1)
 	source.work(3, byName)
 	m.awaitCheckpoint()
@@ -294,7 +294,7 @@ func TestStandbyEndsNoWorkWhoseResultIsMissing(t *testing.T) {
 	})
 	source.send(delayed("early", time.Hour))
 	source.commit("readers", "jobs", 0)
-	m := runMirror(source, destination, Options{Scheduled: true})
+	m := runMirror(source, destination, Options{})
 	m.awaitCheckpoint()
 
 	source.begin("jobs", "open") // the mirror can't copy the later messages
@@ -320,7 +320,7 @@ func TestTwoMirrorsCopyEachDelayedMessageOnceThroughFailovers(t *testing.T) {
 	from, to := processtest.StartCluster(t, 3, "kafka.port=0"), processtest.StartCluster(t, 3)
 	source, destination := connect(t, from.Nodes...), connect(t, to.Nodes...)
 	source.create("jobs", 1)
-	mirrors := []*testMirror{runMirror(source, destination, Options{Scheduled: true}), runMirror(source, destination, Options{Scheduled: true})}
+	mirrors := []*testMirror{runMirror(source, destination, Options{}), runMirror(source, destination, Options{})}
 	for round, c := range []*processtest.Cluster{nil, from, to} {
 		var messages []pulsemq.Message
 		for i := range 5000 {
@@ -409,7 +409,7 @@ func TestStandbyFollowsTheArchive(t *testing.T) {
 		source.create("other", 1)
 		source.produce("jobs", 0, "dead 0", "done", "dead 2", "dead 3")
 		source.work(4, byName)
-		m := runMirror(source, destination, Options{Scheduled: true})
+		m := runMirror(source, destination, Options{})
 		if m.awaitCheckpoint(); !safe {
 			source.begin("other", "open")
 		}
@@ -483,7 +483,7 @@ func TestForcedPromotionUnderLoadBreaksNoChainOfJobs(t *testing.T) {
 	for i := range chains {
 		source.produce("jobs", uint32(i%3), fmt.Sprint(i))
 	}
-	m := runMirror(source, destination, Options{Scheduled: true})
+	m := runMirror(source, destination, Options{})
 	producer, err := source.client.NewProducer()
 	must(t, err)
 	worker, err := source.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"), pulsemq.QueueConcurrency(32))
@@ -513,27 +513,6 @@ func TestForcedPromotionUnderLoadBreaksNoChainOfJobs(t *testing.T) {
 		}
 		continued[string(job.Value)] = true
 		job.Ack()
-	}
-}
-
-func TestScheduledMessagesAreCopiedOnlyOnRequest(t *testing.T) {
-	for _, c := range []struct {
-		run, promote bool
-		want         int
-	}{{false, false, 0}, {true, false, 2}, {false, true, 2}} {
-		source, destination := startFixture(t), startFixture(t)
-		source.create("jobs", 1)
-		source.send(delayed("first", time.Hour))
-		m := runMirror(source, destination, Options{Scheduled: c.run})
-		m.awaitCheckpoint()
-		m.stop()
-		source.send(delayed("second", time.Hour))
-		m = newMirror(source, destination, Options{Scheduled: c.promote})
-		_, err := m.Promote(source.ctx, promptly(nil))
-		must(t, err)
-		if got := destination.pending(); len(got) != c.want || strings.Contains(m.logged(), "--scheduled") != (c.want == 0) {
-			t.Errorf("%+v: got the messages %v, and want a warning only if there are none", c, got)
-		}
 	}
 }
 
@@ -586,7 +565,7 @@ func TestStandbyStaysSafeWhileTopicsAndGroupsComeAndGo(t *testing.T) {
 	source, destination := startFixture(t), startFixture(t)
 	source.create("jobs", 1)
 	source.produce("jobs", 0, "retry", "done", "ready")
-	m := runMirror(source, destination, Options{Scheduled: true})
+	m := runMirror(source, destination, Options{})
 	for i := range 20 {
 		name := fmt.Sprint("temp", i)
 		source.create(name, 1)

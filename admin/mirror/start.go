@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ import (
 // message would skip whatever is sent between a promotion and its own start. No broker knows where a consumer starts,
 // and committing the partition's end for one that starts at the earliest message would skip its backlog.
 //
-// A planned switch therefore commits an offset only in an empty partition, where both starts are equal. If a group
+// A promotion therefore commits an offset only in an empty partition, where both starts are equal. If a group
 // lacks any other offset, its waiting consumers are started while the topic is still read-only.
 
 const keyReleased = proto.TopicConfigMirrorReleasedGroups
@@ -29,17 +30,72 @@ const (
 	// startQuietPeriod is how long a group's assignment must not change. Its other consumers retry their joins within
 	// that time, and each looks up where it starts.
 	startQuietPeriod = 5 * time.Second
+	// releaseMax is how long a release may last before a mirror assumes that its promotion has crashed.
+	releaseMax = 3 * startWaitMax
 )
 
-// startGroups makes sure that the consumer groups of demoted topics miss no message that is sent after the promotion.
-func (m *Mirror) startGroups(ctx context.Context, c *checkpoint, wait time.Duration) error {
-	readers, released := m.readersOfDemoted(c), map[string][]string{}
-	m.addUncommittedGroups(c, readers, released)
-	var topics []string
-	for _, t := range m.demotedTopics() {
-		topics = append(topics, t.name)
+// startGroups makes sure that the waiting consumers miss no message that is sent after the promotion. A topic's readers
+// are the consumer groups that have committed in it (see subscriptions.go), or that a demotion has stopped. stopped has
+// those of the source by topic. A held group without any commit may read any topic. The broker lists such a group once
+// one of its consumers has tried to join.
+func (m *Mirror) startGroups(ctx context.Context, topics []TopicStatus, stopped map[string][]string, wait time.Duration) error {
+	described, names := make([]*pulsemq.TopicDescription, len(topics)), make([]string, len(topics))
+	for i, t := range topics {
+		described[i], names[i] = &pulsemq.TopicDescription{Name: t.Topic}, t.Topic
 	}
-	return m.startReaders(ctx, topics, readers, released, wait)
+	if err := m.describeAll(ctx, described); err != nil {
+		return err
+	}
+	readers, released := map[string]map[string][]uint32{}, map[string][]string{}
+	addReader := func(group string, d *pulsemq.TopicDescription) {
+		if readers[group] == nil {
+			readers[group] = map[string][]uint32{}
+		}
+		readers[group][d.Name] = nil
+		for number := range d.Partitions {
+			readers[group][d.Name] = append(readers[group][d.Name], uint32(number))
+		}
+	}
+	for _, d := range described {
+		for _, group := range stopped[d.Name] {
+			addReader(group, d)
+		}
+	}
+	listing, cancel := m.request(ctx)
+	defer cancel()
+	err := m.eachOwnGroup(listing, func(g pulsemq.GroupListing) error {
+		if g.Kind == pulsemq.GroupQueue {
+			return nil
+		}
+		offsets, err := m.admin.GroupOffsetsIn(listing, g.Group, "")
+		for _, d := range described {
+			committed := slices.ContainsFunc(offsets, func(o pulsemq.GroupOffset) bool { return o.Topic == d.Name })
+			if committed || isDemoted(d) && slices.Contains(heldIn(d), g.Group) {
+				addReader(g.Group, d)
+			}
+		}
+		for _, d := range described {
+			if err == nil && len(offsets) == 0 && readers[g.Group] == nil && holdsNow(d, g.Group) {
+				released[d.Name] = append(released[d.Name], g.Group)
+			}
+		}
+		return err
+	})
+	return errors.Join(err, m.startReaders(ctx, names, readers, released, wait))
+}
+
+// stoppedAtSource returns the consumer groups that the source's demotion has stopped, by topic.
+func (m *Mirror) stoppedAtSource(c *checkpoint) map[string][]string {
+	leftOut, stopped := map[string]bool{}, map[string][]string{}
+	for _, g := range c.groups {
+		leftOut[g.name] = g.queue
+	}
+	for _, t := range m.mirroringTopics() {
+		stopped[t.name] = slices.DeleteFunc(slices.Clone(m.roleOf(t.name).drained), func(group string) bool {
+			return leftOut[group] || !m.options.Groups.Has(group)
+		})
+	}
+	return stopped
 }
 
 // startReaders commits the readers' empty partitions, and adds those that still lack an offset to released, which has
@@ -93,53 +149,6 @@ func (m *Mirror) startReaders(ctx context.Context, topics []string, readers map[
 	return ctx.Err()
 }
 
-// demotedTopics returns the mirrors whose source is demoted.
-func (m *Mirror) demotedTopics() []*topic {
-	return slices.DeleteFunc(m.mirroringTopics(), func(t *topic) bool { return !m.roleOf(t.name).demoted })
-}
-
-// readersOfDemoted returns the consumer groups that were reading demoted topics, with all partitions of those topics.
-func (m *Mirror) readersOfDemoted(c *checkpoint) map[string]map[string][]uint32 {
-	byTopic, queues := map[string][]string{}, map[string]bool{}
-	for _, g := range c.groups {
-		queues[g.name] = g.queue
-		for topic := range g.topics() {
-			byTopic[topic] = append(byTopic[topic], g.name)
-		}
-	}
-	partitions := map[string][]uint32{}
-	for key := range c.watermarks {
-		partitions[key.topic] = append(partitions[key.topic], uint32(key.number))
-	}
-	readers := map[string]map[string][]uint32{}
-	for _, t := range m.demotedTopics() {
-		for _, group := range m.selectedGroups(slices.Concat(byTopic[t.name], m.roleOf(t.name).drained)) {
-			if queues[group] || core.GroupNameProblem(group) != "" {
-				continue
-			}
-			if readers[group] == nil {
-				readers[group] = map[string][]uint32{}
-			}
-			readers[group][t.name] = partitions[t.name]
-		}
-	}
-	return readers
-}
-
-// addUncommittedGroups releases in every topic the consumer groups whose topics are unknown. Those have never
-// committed, and their consumers had stopped before the demotion.
-func (m *Mirror) addUncommittedGroups(c *checkpoint, readers map[string]map[string][]uint32, released map[string][]string) {
-	topics := m.demotedTopics()
-	for _, g := range c.groups {
-		if g.queue || g.hasMembers() || readers[g.name] != nil || len(g.topics()) > 0 || core.GroupNameProblem(g.name) != "" {
-			continue
-		}
-		for _, t := range topics {
-			released[t.name] = append(released[t.name], g.name)
-		}
-	}
-}
-
 // commitEmptyPartitions gives a group an offset in each empty partition where it has none. It reports whether the
 // group still lacks one.
 func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partitions map[string][]uint32) (lacking bool, _ error) {
@@ -153,10 +162,10 @@ func (m *Mirror) commitEmptyPartitions(ctx context.Context, group string, partit
 		case o.Committed >= 0 || o.NegativeCommit < -1:
 		case o.LogStartOffset < o.HighWatermark:
 			lacking, unread[o.Topic] = true, append(unread[o.Topic], o.Partition)
-		case o.NegativeCommit == -1: // that commit stays, but gives no position
+		case o.NegativeCommit == -1 && o.Metadata != subscribedMark: // that commit stays, but gives no position
 			lacking = true
 		default:
-			o.Committed = o.LogStartOffset
+			o.Committed, o.NegativeCommit, o.Metadata = o.LogStartOffset, 0, ""
 			changes = append(changes, o)
 		}
 	}
@@ -220,40 +229,38 @@ func (m *Mirror) watchDemotion(ctx context.Context, t *topic) {
 	}
 }
 
-// endRelease holds the released groups again if the switch was canceled after a promotion that crashed.
+// endRelease holds the released groups again after a promotion that crashed. While the source is demoted, they get no
+// new messages. If it has not been demoted, only the time shows that the promotion is over.
 func (m *Mirror) endRelease(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
 	if setting(d, keyReleased).Value == "" || t.role.demoted || t.skipped != nil {
 		return nil
 	}
+	if last := m.copying(t); last != nil && !last.role.demoted {
+		if t.releasedAt = cmp.Or(last.releasedAt, time.Now()); time.Since(t.releasedAt) < releaseMax {
+			return nil
+		}
+	}
+	t.releasedAt = time.Time{}
 	return m.alterAndDescribe(ctx, d, pulsemq.TopicChange{Unset: []string{keyReleased}})
 }
 
 // delayCopying keeps a starting mirror from copying while a held group still has partitions of the topic, as it does after an
 // interrupted promotion. One of the next rounds removes its consumers, but they keep fetching until a heartbeat fails.
 func (m *Mirror) delayCopying(ctx context.Context, t *topic, d *pulsemq.TopicDescription) error {
-	if m.isCopying(t) {
+	if m.copying(t) != nil {
 		return nil
 	}
+	readers, err := m.heldReaders(ctx, d)
 	wait, reader := time.Duration(0), ""
-	for name, g := range m.survey().here {
-		if g.Members == 0 || g.Kind == pulsemq.GroupQueue || !holdsNow(d, name) {
-			continue
-		}
-		group, err := m.admin.DescribeGroup(ctx, name)
-		if err != nil && !errors.Is(err, pulsemq.ErrUnknownGroup) {
-			return err
-		}
+	for name, group := range readers {
 		for _, member := range group.Members {
-			if slices.ContainsFunc(slices.Concat(member.Partitions, member.Leaving), func(p pulsemq.GroupPlace) bool { return p.Topic == t.name }) {
-				wait, reader = max(wait, member.SessionTimeout+heldRoundsMax*m.options.Interval), name
-			}
+			wait, reader = max(wait, member.SessionTimeout+heldRoundsMax*m.options.Interval), name
 		}
 	}
 	if wait > 0 {
 		t.copyAfter = time.Now().Add(wait)
-		t.delayed = fmt.Errorf("copying starts at %s, because the held group %s may be reading here until its session timeout",
-			t.copyAfter.UTC().Format(time.RFC3339), core.Quote(reader))
+		t.delayed = delayError(t.copyAfter, reader)
 		m.options.Log.Info("waiting for a held group's consumers to stop before copying a topic", "topic", t.name, "group", reader, "wait", wait)
 	}
-	return nil
+	return err
 }

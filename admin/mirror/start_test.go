@@ -20,7 +20,7 @@ func TestASwitchGivesAGroupAnOffsetInAnEmptyPartition(t *testing.T) {
 	home.create("unread", 1)
 	home.produce("jobs", 0, "done")
 	home.commit("latest", "jobs", 1)
-	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	runMirror(home, away, Options{}).awaitCheckpoint()
 	home.switchTo(away)
 	away.produce("jobs", 1, "new")
 	offsets, err := away.admin.GroupOffsets(away.ctx, "latest")
@@ -39,7 +39,7 @@ func TestWaitingConsumersWithoutAnOffsetStartBeforeTheProducers(t *testing.T) {
 	for group := range starts {
 		home.commit(group, "jobs", 1)
 	}
-	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	runMirror(home, away, Options{}).awaitCheckpoint()
 	waiting := map[string]*inbox{}
 	for group, start := range starts {
 		waiting[group] = away.startKafkaConsumer(kgo.ConsumerGroup(group), kgo.ConsumeResetOffset(start))
@@ -60,7 +60,7 @@ func TestAPromotionNamesAGroupThatHasNeitherAnOffsetNorAConsumer(t *testing.T) {
 	home.create("jobs", 2)
 	home.produce("jobs", 1, "backlog")
 	home.commit("absent", "jobs", 0)
-	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	runMirror(home, away, Options{}).awaitCheckpoint()
 	_, err := home.tryDemote(Options{}, DemoteOptions{})
 	must(t, err)
 	m, o := newMirror(home, away, Options{}), promptly(nil)
@@ -82,7 +82,7 @@ func TestAWaitingConsumerOfSeveralTopicsStartsBeforeTheProducers(t *testing.T) {
 	home.produce("jobs", 1, "old")
 	home.commit("latest", "jobs", 0)
 	home.commit("latest", "events", 0)
-	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	runMirror(home, away, Options{}).awaitCheckpoint()
 	client := away.kafkaClient(kgo.ConsumerGroup("latest"), kgo.ConsumeTopics("jobs", "events", "idle"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.FetchMaxWait(100*time.Millisecond))
 	waiting := away.receive(func(ctx context.Context, in *inbox) {
@@ -104,7 +104,7 @@ func TestAnInterruptedPromotionHoldsItsGroupsAgain(t *testing.T) {
 	home.create("jobs", 2)
 	home.produce("jobs", 1, "backlog")
 	home.commit("absent", "jobs", 0)
-	runMirror(home, away, Options{HoldGroups: true}).awaitCheckpoint()
+	runMirror(home, away, Options{}).awaitCheckpoint()
 	_, err := home.tryDemote(Options{}, DemoteOptions{})
 	must(t, err)
 	isHeld := func() bool {
@@ -131,7 +131,7 @@ func TestAMirrorEndsAReleaseAsSoonAsTheSwitchIsCanceled(t *testing.T) {
 	home, away := startFixture(t), startFixture(t)
 	home.create("jobs", 1)
 	home.commit("started", "jobs", 0)
-	m := newMirror(home, away, Options{HoldGroups: true})
+	m := newMirror(home, away, Options{})
 	m.mode = modeRun
 	must(t, m.updateTopics(home.ctx, true))
 	_, err := home.tryDemote(Options{}, DemoteOptions{})
@@ -140,7 +140,7 @@ func TestAMirrorEndsAReleaseAsSoonAsTheSwitchIsCanceled(t *testing.T) {
 	must(t, err)
 	away.join("started", "jobs")
 	isHeldAfterARound := func() bool {
-		must(t, errors.Join(m.holdNewGroups(home.ctx), m.updateTopics(home.ctx, false)))
+		must(t, errors.Join(m.holdGroups(home.ctx, nil), m.updateTopics(home.ctx, false)))
 		d, err := away.admin.DescribeTopic(away.ctx, "jobs")
 		must(t, err)
 		return holdsNow(&d, "started")
@@ -168,7 +168,7 @@ func TestARestartedMirrorGivesAReleasedConsumerNoBacklog(t *testing.T) {
 	home, away := startFixture(t), startFixture(t)
 	home.create("jobs", 1)
 	home.commit("started", "jobs", 0)
-	m := runMirror(home, away, Options{HoldGroups: true})
+	m := runMirror(home, away, Options{})
 	m.awaitCheckpoint()
 	m.stop()
 	away.alter("jobs", pulsemq.TopicChange{Set: map[string]string{keyReleased: "started"}})
@@ -182,7 +182,7 @@ func TestARestartedMirrorGivesAReleasedConsumerNoBacklog(t *testing.T) {
 		return processtest.Want(len(topics) > 0, "the consumer has no partition: %v", err)
 	})
 	home.produce("jobs", 0, "backlog")
-	m = runMirror(home, away, Options{HoldGroups: true})
+	m = runMirror(home, away, Options{})
 	awaitCopy(home, away, "jobs", 1)
 	m.awaitRounds(10)
 	released.await(t, "started")
@@ -192,7 +192,7 @@ func TestAMirrorReportsThatItDelaysATopic(t *testing.T) {
 	home, away := startFixture(t), startFixture(t)
 	home.create("jobs", 1)
 	home.commit("started", "jobs", 0)
-	m := runMirror(home, away, Options{HoldGroups: true})
+	m := runMirror(home, away, Options{})
 	m.awaitCheckpoint()
 	m.stop()
 	away.alter("jobs", pulsemq.TopicChange{Set: map[string]string{keyReleased: "started"}})
@@ -202,7 +202,20 @@ func TestAMirrorReportsThatItDelaysATopic(t *testing.T) {
 		topics, err := m.assignedTopics(away.ctx, "started")
 		return processtest.Want(len(topics) > 0, "the consumer has no partition: %v", err)
 	})
-	runMirror(home, away, Options{HoldGroups: true})
+	runMirror(home, away, Options{})
 	away.awaitSetting("jobs", keyProblem, `held group "started"`)
 	expectStatus(home, away, "jobs", StateMirroring, "copying starts at")
+}
+
+// The source is not demoted, as in a migration.
+func TestAMirrorEndsAReleaseOnlyOnceItsPromotionMustBeOver(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 1)
+	m := checkTopics(home, away)
+	away.alter("jobs", pulsemq.TopicChange{Set: map[string]string{keyReleased: "started"}})
+	must(t, m.updateTopics(home.ctx, true))
+	away.wantHeld("started", false)
+	m.topics["jobs"].releasedAt = m.topics["jobs"].releasedAt.Add(-releaseMax)
+	must(t, m.updateTopics(home.ctx, true))
+	away.wantHeld("started", true)
 }

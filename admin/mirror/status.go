@@ -112,6 +112,9 @@ func (t *topic) status() TopicStatus {
 		s.Lag, s.Partitions = s.Lag+ps.Lag, append(s.Partitions, ps)
 	}
 	s.Problem = cmp.Or(s.Problem, errorText(cmp.Or(t.exposed, t.skipped, t.gap, t.lateWrites, t.failure)))
+	if s.State == StateMirroring {
+		s.Problem = cmp.Or(s.Problem, errorText(t.heldUp))
+	}
 	return s
 }
 

@@ -32,8 +32,8 @@ type stored struct {
 	own         []string // the settings that are not copied
 	selection   string   // see storeSelection
 
-	held          []string // see held.go
-	heldSelection string   // see held_all.go
+	held          []string // this and heldSelection are explained in held.go
+	heldSelection string
 
 	problem, divergence string
 	caughtUp            time.Time     // zero if unknown

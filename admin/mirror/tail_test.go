@@ -2,9 +2,12 @@ package mirror
 
 import (
 	"errors"
+	"log/slog"
 	"slices"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -85,5 +88,26 @@ func TestFailedFetchMakesBusyPartitionsCompareAgain(t *testing.T) {
 	f := &fetcher{Mirror: newMirror(source, source, Options{}).Mirror, broker: 99, partitions: []*partition{writing}}
 	if f.fetch(source.ctx, nil, fetchRequest(nil, 0)); writing.positioned {
 		t.Error("a partition that was left out of the failed fetch would continue without a comparison")
+	}
+}
+
+// The source can read the messages that were copied, but not the next ones.
+func TestComparingTheTailDoesNotEndTheBackoff(t *testing.T) {
+	m, p := New(nil, nil, Options{Log: slog.New(slog.DiscardHandler)}), comparing(t, "t")
+	fail := func() (earliest, latest time.Time) {
+		earliest = time.Now()
+		m.release(t.Context(), p, kerr.KafkaStorageError)
+		return earliest, time.Now()
+	}
+	for range 10 {
+		fail()
+		m.release(t.Context(), p, nil)
+	}
+	if earliest, _ := fail(); p.retryAt.Sub(earliest) < retryWaitMax {
+		t.Errorf("the next read is after %v, want %v", p.retryAt.Sub(earliest), retryWaitMax)
+	}
+	m.advance(p, []proto.Batch{kafkaBatch(t, p.next, 1, -1, 0, "v")})
+	if _, latest := fail(); p.retryAt.Sub(latest) > retryWaitMin {
+		t.Errorf("after a message was copied, the next read is after %v, want %v", p.retryAt.Sub(latest), retryWaitMin)
 	}
 }

@@ -80,23 +80,12 @@ func (m *Mirror) demoteUnused(ctx context.Context, s sourceTopic, d *pulsemq.Top
 	return err
 }
 
-// holdBeforeTakeover makes a demoted topic hold the source's groups. It fails while one of their consumers may be reading.
+// holdBeforeTakeover makes a demoted topic hold the selected groups. It fails while one of their consumers may be reading.
 func (m *Mirror) holdBeforeTakeover(ctx context.Context, d *pulsemq.TopicDescription) error {
-	if held := alsoHolding(d, core.ParseHeldGroups(m.heldAtFirst(d.Name))); held != setting(d, keyHeld).Value {
-		err := m.alterAndDescribe(ctx, d, pulsemq.TopicChange{Set: map[string]string{keyHeld: held}})
-		if err != nil {
-			return err
-		}
-	}
-	if err := m.storeHeldSelection(ctx, d, true); err != nil {
+	if err := m.holdSelected(ctx, d); err != nil {
 		return err
 	}
-	for _, group := range heldIn(d) {
-		if err := m.awaitHeldConsumers(ctx, group, d.Name); err != nil {
-			return err
-		}
-	}
-	return nil
+	return m.awaitHeldConsumers(ctx, d)
 }
 
 // alterAndDescribe changes a topic, and updates its description.

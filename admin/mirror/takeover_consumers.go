@@ -1,7 +1,9 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -18,26 +20,50 @@ import (
 type heldReader struct{ group, topic string }
 
 // awaitHeldConsumers fails while a consumer of a held group may be reading a topic. The next round tries again.
-func (m *Mirror) awaitHeldConsumers(ctx context.Context, group, topic string) error {
-	if g := m.survey().here[group]; g.Members > 0 && g.Kind != pulsemq.GroupQueue {
-		d, err := m.admin.DescribeGroup(ctx, group)
-		if err != nil {
-			return err
-		}
-		if slices.Contains(topicsOf(&d), topic) {
-			if err := m.removeIfWaiting(ctx, &d, topic); err != nil {
-				return err
-			}
-			return fmt.Errorf("group %s is still reading the topic here; %s", core.Quote(group), stillReadingAdvice)
+func (m *Mirror) awaitHeldConsumers(ctx context.Context, t *pulsemq.TopicDescription) (failure error) {
+	readers, err := m.heldReaders(ctx, t)
+	if err != nil {
+		return err
+	}
+	for group, d := range readers {
+		failure = cmp.Or(m.removeIfWaiting(ctx, d, t.Name), failure,
+			fmt.Errorf("group %s is still reading the topic here; %s", core.Quote(group), stillReadingAdvice))
+	}
+	for key := range m.readingSince.Range {
+		if r := key.(heldReader); r.topic == t.Name && readers[r.group] == nil {
+			m.readingSince.Delete(key)
 		}
 	}
-	m.readingSince.Delete(heldReader{group, topic})
 	// This comes last, because the check of another topic may have just removed the consumers.
-	if end, found := m.removedUntil.Load(group); found && time.Now().Before(end.(time.Time)) {
-		return fmt.Errorf("copying starts at %s, because the held group %s may be reading here until its session timeout",
-			end.(time.Time).UTC().Format(time.RFC3339), core.Quote(group))
+	for group, end := range m.removedUntil.Range {
+		if failure == nil && holdsNow(t, group.(string)) && time.Now().Before(end.(time.Time)) {
+			failure = delayError(end.(time.Time), group.(string))
+		}
 	}
-	return nil
+	return failure
+}
+
+// heldReaders returns the consumer groups that have partitions of a topic that holds them.
+func (m *Mirror) heldReaders(ctx context.Context, t *pulsemq.TopicDescription) (map[string]*pulsemq.GroupDescription, error) {
+	readers := map[string]*pulsemq.GroupDescription{}
+	for _, group := range m.activeHere() {
+		if !holdsNow(t, group) {
+			continue
+		}
+		d, err := m.admin.DescribeGroup(ctx, group)
+		if err != nil && !errors.Is(err, pulsemq.ErrUnknownGroup) {
+			return nil, err
+		}
+		if slices.Contains(topicsOf(&d), t.Name) {
+			readers[group] = &d
+		}
+	}
+	return readers, nil
+}
+
+func delayError(until time.Time, group string) error {
+	return fmt.Errorf("copying starts at %s, because the held group %s may be reading here until its session timeout",
+		until.UTC().Format(time.RFC3339), core.Quote(group))
 }
 
 // removeIfWaiting removes a group's consumers if they have kept a topic for a session timeout, and have never had a message.

@@ -34,7 +34,7 @@ func TestATakeoverEndsWithTheLongerRetention(t *testing.T) {
 	away.alter("t", pulsemq.TopicChange{Set: map[string]string{"retention.ms": "2h", "retention.bytes": "1GiB"}})
 
 	m := newMirror(away, home, Options{KeepHistory: true})
-	m.survey = func() *survey { return m.readSurvey(home.ctx) }
+	m.activeHere = func() []string { return nil }
 	sources, err := m.connect(home.ctx)
 	must(t, err)
 	d, err := home.admin.DescribeTopic(home.ctx, "t")

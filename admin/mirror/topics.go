@@ -41,6 +41,7 @@ type topic struct {
 
 	failure       error  // why the last check failed
 	exposed       error  // it lacks a deny that it inherits at the source
+	heldUp        error  // a stopped topic keeps the offsets of all groups from becoming safe
 	unstored      string // a divergence that the destination doesn't have yet
 	problemRounds int    // consecutive rounds with a problem
 
@@ -60,6 +61,8 @@ type checked struct {
 	gap        error         // see checkGap
 	awaited    string        // a dead-letter topic that the destination doesn't have yet
 	tombstones time.Duration // see tombstoneRetention
+
+	releasedAt time.Time // when a promotion's release of groups was first seen
 
 	role     role
 	followed bool // the source has become a mirror of this promoted topic
@@ -81,7 +84,7 @@ func (m *Mirror) updateTopics(ctx context.Context, all bool) error {
 	if err != nil {
 		return err
 	}
-	m.survey = sync.OnceValue(func() *survey { return m.readSurvey(ctx) })
+	m.activeHere = sync.OnceValue(func() []string { return m.newSurvey(ctx, nil).activeHere() })
 	listed := map[string]bool{}
 	for _, s := range sources {
 		listed[s.name] = true
@@ -192,7 +195,7 @@ func (m *Mirror) updateLeaders(s sourceTopic) {
 // checkTopic creates or updates a topic's mirror, and records its state. It returns only the errors
 // that are worth a retry in the next round.
 func (m *Mirror) checkTopic(ctx context.Context, s sourceTopic) error {
-	m.prepareSurvey(s.name)
+	m.listGroupsBefore(s.name)
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	t := &topic{name: s.name, sourceID: s.id}
@@ -225,6 +228,18 @@ func (m *Mirror) checkTopic(ctx context.Context, s sourceTopic) error {
 	return nil
 }
 
+// listGroupsBefore lists the destination's groups before the check of a topic that is new or has failed. While a
+// coordinator is offline, that can take as long as the check's own timeout.
+func (m *Mirror) listGroupsBefore(name string) {
+	m.mu.Lock()
+	t := m.topics[name]
+	needed := t == nil || t.state == StateUnreadable || t.failure != nil
+	m.mu.Unlock()
+	if needed && m.mode == modeRun {
+		m.activeHere()
+	}
+}
+
 // updateDescribed notes in t the state of a topic that the destination has, and updates it if it is a mirror.
 func (m *Mirror) updateDescribed(ctx context.Context, t *topic, s sourceTopic, d *pulsemq.TopicDescription) error {
 	if t.id, t.stored = d.ID, storedIn(d); stateOf(d) == StateSkipped || isDemoted(d) {
@@ -244,12 +259,7 @@ func (m *Mirror) createTopic(ctx context.Context, t *topic, partitions int) (pul
 		return pulsemq.TopicDescription{}, err
 	}
 	spec := m.topicSpec(t, source, partitions)
-	spec.Config[keyAges] = core.SourceAgesPending
-	for key, value := range map[string]string{keyHeld: m.heldAtFirst(t.name), keyHeldSelection: m.heldSelection()} {
-		if value != "" {
-			spec.Config[key] = value
-		}
-	}
+	spec.Config[keyAges], spec.Config[keyHeldSelection] = core.SourceAgesPending, m.heldSelection()
 	_, err = m.admin.CreateTopic(ctx, spec)
 	if err != nil && !errors.Is(err, pulsemq.ErrTopicExists) { // another mirror may have been first
 		return pulsemq.TopicDescription{}, fmt.Errorf("cannot create the topic at the destination: %w", err)

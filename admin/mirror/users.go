@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,21 @@ type usersCopy struct {
 	result   error
 
 	kept, copied []string // see spec.AccessPlan
+}
+
+var errUsersUndecided = errors.New("the source has users and permissions, which a failover needs; add --users to copy them and delete this cluster's others, or --users=false to manage them yourself")
+
+// checkUsersChoice fails if the operator must say whether users are copied. Only a PulseMQ source exports them, and only
+// to a client with credentials. Neither choice is a safe default, because a copy deletes the destination's own users.
+func (m *Mirror) checkUsersChoice(ctx context.Context) error {
+	if !m.options.UsersUndecided || !m.source.hasCredentials {
+		return nil
+	}
+	_, err := m.readVersion(ctx, sourceVersion{})
+	if errors.Is(err, errNotPulseMQ) {
+		return nil
+	}
+	return cmp.Or(err, errUsersUndecided)
 }
 
 // followUsers copies the source's users after each change, until a topic is promoted. It also undoes changes at

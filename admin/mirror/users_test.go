@@ -253,7 +253,7 @@ func TestTheWrongSourceChangesNoUsers(t *testing.T) {
 func TestUsersWaitForAConsumerOfADemotedTopic(t *testing.T) {
 	home, away := startMirrored(t)
 	home.switchTo(away)
-	home.alter("t", pulsemq.TopicChange{Unset: []string{keyHeld}})
+	home.alter("t", pulsemq.TopicChange{Unset: []string{keyHeld, keyHeldSelection}})
 	home.commit("classic", "t", 0)
 	consumer := home.join("classic", "t")
 	away.commit("classic", "t", 0)
@@ -269,4 +269,13 @@ func TestUsersWaitForAConsumerOfADemotedTopic(t *testing.T) {
 	consumer.Close()
 	must(t, m.updateTopics(home.ctx, true))
 	must(t, m.confirmStandby(home.ctx))
+}
+
+func TestAMirrorWithCredentialsNeedsAChoiceAboutUsers(t *testing.T) {
+	source, destination := startSecured(t), startSecured(t)
+	m := newMirror(source.fixture, destination.fixture, Options{UsersUndecided: true})
+	m.connectAs(source, "ops")
+	if err := m.Run(source.ctx); !errors.Is(err, errUsersUndecided) {
+		t.Errorf("got %v, want an error that names --users", err)
+	}
 }

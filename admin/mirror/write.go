@@ -71,7 +71,7 @@ func halve(b proto.Batch, rejection error) ([]proto.Batch, error) {
 func (m *Mirror) advance(p *partition, batches []proto.Batch) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p.next = batches[len(batches)-1].NextOffset()
+	p.next, p.failures = batches[len(batches)-1].NextOffset(), 0
 	if time.Since(p.progress.caughtUp) > max(p.topic.stored.ageStep, checkRounds*m.options.Interval) {
 		p.topic.copiedLate = true
 	}

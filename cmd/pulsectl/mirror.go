@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -62,9 +64,17 @@ func (f *mirrorFlags) registerNewTopics(cmd *cobra.Command) {
 	flags.Uint16Var(&f.options.Replicas, "replicas", 0, "replication factor of new topics (default: the broker's)")
 }
 
-func (f *mirrorFlags) registerScheduled(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.options.Scheduled, "scheduled", false,
-		"also copy a PulseMQ source's delayed messages and cron schedules")
+// acceptDefaults accepts flags that ask for the default behavior, because existing scripts pass them.
+func acceptDefaults(cmd *cobra.Command, names ...string) {
+	for _, name := range names {
+		cmd.Flags().BoolFunc(name, "this is always on", func(value string) error {
+			if on, _ := strconv.ParseBool(value); !on {
+				return errors.New("this can't be turned off")
+			}
+			return nil
+		})
+		cmd.Flags().Lookup(name).Hidden = true
+	}
 }
 
 // registerUsers adds the flags of the commands that copy users.
@@ -73,6 +83,7 @@ func (f *mirrorFlags) registerUsers(cmd *cobra.Command) {
 		"make the users, passwords, roles, permissions and quotas match a PulseMQ source's (needs the secure permission in both clusters)")
 	declareKeptUsers(cmd, &f.keptUsers)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
+		f.options.UsersUndecided = !cmd.Flags().Changed("users")
 		if len(f.keptUsers) > 0 && !f.options.Users {
 			return usagef("--keep-user needs --users")
 		}

@@ -20,8 +20,8 @@ func newMirrorCheck(s *session) *cobra.Command {
 		Short: "List what would behave differently after a migration or a failover",
 		Long: `Compares the source's settings, topics, sizes, groups, users, ACLs and quotas with this
 cluster, and says what to do about each difference. It changes nothing. Give it the same
-topics, groups, --config, --replicas, --scheduled, --users and --keep-user as pulsectl
-mirror run. Run it while the consumers are connected.
+topics, groups, --config, --replicas, --users and --keep-user as pulsectl mirror run.
+Run it while the consumers are connected.
 
 For a PulseMQ source, it also compares passwords, lockouts, roles, queue groups' settings, cron
 schedules, listeners and the identity provider. That needs the secure and operate permissions
@@ -47,7 +47,7 @@ unchecked. The exit code is 3 if something is critical or unchecked.`,
 	f.register(cmd)
 	f.registerGroupSelection(cmd)
 	f.registerNewTopics(cmd)
-	f.registerScheduled(cmd)
+	acceptDefaults(cmd, "scheduled")
 	cmd.Flags().BoolVar(&f.options.Users, "users", false, "exit with 3 if a PulseMQ source's users or settings can't be compared")
 	declareKeptUsers(cmd, &f.keptUsers)
 	return cmd

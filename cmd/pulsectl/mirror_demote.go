@@ -20,9 +20,11 @@ func newMirrorDemote(s *session) *cobra.Command {
 		Long: `Makes this cluster's topics read-only. Producers get an error, groups get no more
 messages, and delayed messages and cron schedules stop. The command waits for the jobs in
 flight and for the consumers to commit. You can run it again if it fails or is interrupted.
-A group with a new name can still read the topics, unless you add --hold-groups.
+New groups get no messages either. Name this cluster's own readers with --exclude-group.
 A consumer that assigns its own partitions can't be stopped this way, so stop it first.
-The command needs the operate permission.
+Kafka consumers with the classic group protocol keep their partitions, so stop them when the
+command names their group. A job that sends a message meanwhile gets an error, which uses one
+of its attempts. The command needs the operate permission.
 
 Next, run pulsectl mirror promote on the cluster that mirrors this one. Then start pulsectl
 mirror run here, which continues in the same topics. To undo a demotion before the other
@@ -58,10 +60,9 @@ Without --execute, it shows what it would demote.`,
 	}
 	f.registerTopics(cmd)
 	f.registerGroupSelection(cmd)
+	acceptDefaults(cmd, "hold-groups")
 	flags := cmd.Flags()
 	flags.DurationVar(&o.Wait, "wait", 5*time.Minute, "how long to wait for the jobs in flight and the consumers")
-	flags.BoolVar(&f.options.HoldGroups, "hold-groups", false,
-		"also keep new groups from running here")
 	flags.BoolVar(&o.Discard, "discard", false, "also delete the topics' messages, so that a mirror copies them from the start")
 	c.flags(cmd)
 	return cmd

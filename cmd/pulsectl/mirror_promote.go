@@ -30,6 +30,14 @@ and makes the mirrors ordinary topics. You can run it again if it fails or is in
 It promotes nothing if a selected topic is not mirrored, has stopped, lacks one of the
 source's settings or may have diverged, or if the source may hide topics or groups.
 
+A consumer that assigns its own partitions is noticed only by its commits, so make
+--quiet-period longer than its commit interval. If a group lacks an offset in a partition
+with messages, the command waits up to 20 seconds for the group's consumers to start here.
+
+Unless the source is demoted, it still accepts writes and delivers its delayed messages.
+pulsectl mirror status reports those. Send them again if you need them, and end the report with
+  pulsectl topic alter TOPIC --unset mirror.promoted.offsets
+
 Without --execute, it shows what it would promote and what it would wait for.
 
 If the source is lost, use --force. It promotes the topics as they are, without contacting
@@ -69,7 +77,7 @@ whose output was completely copied.`,
 	}
 	f.register(cmd)
 	f.registerGroups(cmd)
-	f.registerScheduled(cmd)
+	acceptDefaults(cmd, "scheduled")
 	f.registerUsers(cmd)
 	flags := cmd.Flags()
 	flags.DurationVar(&o.Quiet, "quiet-period", 5*time.Second, "how long the source must receive no messages")

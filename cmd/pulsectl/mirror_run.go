@@ -31,21 +31,33 @@ of another PulseMQ cluster.
 The command creates the topics, and picks up new topics, partitions and settings. Only a
 mirror can write to these topics until you run pulsectl mirror promote. A topic that
 already exists here is left alone, unless it has never had a message or has been demoted.
+You can restart the command at any time, and run several at once. It waits for a source
+that is down. It buffers up to 64 MiB, plus 32 MiB for each of the source's brokers.
 
-With --users, it also follows the source's users, passwords, roles, permissions and quotas
+Settings: It copies cleanup.policy, retention.*, max.message.bytes, message.timestamp.type,
+delete.retention.ms, the compaction lags, and a higher message.timestamp.after.max.ms. From
+PulseMQ, it also copies queue.*, dead.letter.topic, message.ttl.ms, dedup.window.ms and the
+queue groups' settings. It undoes your changes to these, so use --config instead.
+
+The topics remember --keep-history and --config. A promotion forgets --config, except for a
+cleanup.policy=delete with --keep-history. Undoing them deletes the kept history, so back it
+up first. Then restart the mirror without them, and run
+  pulsectl topic alter TOPIC --config mirror.keep.history=false --unset mirror.own.settings
+
+Groups: The selected groups get no messages here until the promotion, even if they are new.
+To let a group read the copy, give every mirror --exclude-group. A consumer that assigns its
+own partitions can't be held, so start it after the promotion. A group's reset is copied, and
+so is pulsectl group leave while a mirror is running. Its deletion is not.
+
+Users: If you authenticate to a PulseMQ source, you must give --users or --users=false.
+With --users, the command follows the source's users, passwords, roles, permissions and quotas
 until the first topic is promoted. It deletes those that the source doesn't have. It never
 changes the user that it runs as, or an administrator that it hasn't copied. Name this
 cluster's own users with --keep-user.
 
-Use --hold-groups for a standby. The selected groups then get no messages here until the
-promotion. Without it, a consumer group starts here once it has no consumers at the source,
-and one that is already running here is reported instead of stopped.
-Give the flag to every mirror, and name this cluster's own groups with --exclude-group.
-A consumer that assigns its own partitions can't be held, so start it after the promotion.
-
-You can restart the command at any time, and run several at once. The topics remember
---keep-history and --config, so leaving out one of these flags later changes nothing.
-A promotion forgets --config, except for a cleanup.policy=delete with --keep-history.`,
+Metrics: --metrics needs no authentication. Their names begin with pulsectl_mirror_. Alert if
+topic_problem or failing_partitions stays above 0, if lag_offsets or missed_offsets_total keeps
+growing, or if source_timestamp_seconds or group_offsets_timestamp_seconds is minutes old.`,
 		Example: `  pulsectl mirror run --from kafka://kafka-1:9092
   pulsectl mirror run --from kafka://kafka-1:9092 --topic 'orders*' --metrics 127.0.0.1:9464
   pulsectl mirror run --from kafkas://kafka-1:9093 --from-user mirror --from-secret-file password.txt`,
@@ -58,14 +70,12 @@ A promotion forgets --config, except for a cleanup.policy=delete with --keep-his
 	}
 	f.register(cmd)
 	f.registerGroups(cmd)
-	f.registerScheduled(cmd)
+	acceptDefaults(cmd, "scheduled", "hold-groups")
 	f.registerUsers(cmd)
 	f.registerNewTopics(cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&f.options.KeepHistory, "keep-history", false,
 		"keep the messages that the source deletes, and never shorten the topics' retention")
-	flags.BoolVar(&f.options.HoldGroups, "hold-groups", false,
-		"keep all selected groups from running here until the promotion")
 	flags.StringVar(&metrics, "metrics", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics")
 	return cmd
 }

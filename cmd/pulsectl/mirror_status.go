@@ -22,7 +22,10 @@ A topic is mirroring, promoted, missing (not created here yet), excluded (its na
 with __), skipped (an ordinary topic here), unreadable or stopped.
 
 The problems include those that pulsectl mirror run has stored with the topics, and writes
-to the source after a promotion. The exit code is 3 if a topic has a problem.`,
+to the source after a promotion. The exit code is 3 if a topic has a problem.
+
+The mirror recovers by itself from network errors, leader changes and rejected credentials.
+If a topic has stopped, fix the cause that its problem names, and restart the mirror.`,
 		Example: "  pulsectl mirror status --from kafka://kafka-1:9092",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -44,12 +47,11 @@ to the source after a promotion. The exit code is 3 if a topic has a problem.`,
 	return cmd
 }
 
-// noteHeldSelections prints the patterns that hold groups. They can be stale, because release 0.8's mirror commands
-// leave them in place.
+// noteHeldSelections prints the patterns that hold groups, unless they hold all.
 func (s *session) noteHeldSelections(topics []mirror.TopicStatus) {
 	byPatterns := map[string][]string{}
 	for _, t := range topics {
-		if t.HeldSelection != "" {
+		if t.HeldSelection != "" && t.HeldSelection != "*" {
 			byPatterns[t.HeldSelection] = append(byPatterns[t.HeldSelection], t.Topic)
 		}
 	}
@@ -59,7 +61,7 @@ func (s *session) noteHeldSelections(topics []mirror.TopicStatus) {
 		if len(names) > 1 {
 			where = fmt.Sprintf("%d topics, including %s", len(names), names[0])
 		}
-		fmt.Fprintf(s.err, "note: the groups that match %q are held in %s; to change that, restart mirror run with other --group, --exclude-group or --hold-groups flags\n",
+		fmt.Fprintf(s.err, "note: the groups that match %q are held in %s; to change that, restart mirror run with other --group or --exclude-group flags\n",
 			patterns, where)
 	}
 }

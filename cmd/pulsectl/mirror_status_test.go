@@ -7,7 +7,6 @@ import (
 	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
-// Release 0.8's mirror neither updates nor removes the patterns, so they can hold a group that it excludes.
 func TestMirrorStatusReportsThePatternsThatHoldGroups(t *testing.T) {
 	source, standby := processtest.Start(t, "kafka.port=0"), processtest.Start(t)
 	for _, topic := range []string{"a", "b", "plain"} {

@@ -113,7 +113,7 @@ func (s *site) pulsectl(user string, i invocation, verb string, f file) process.
 
 // mirror copies another site's topics, groups and schedules, and promotes them if asked to.
 func (s *site) mirror(source *site, flags string, promote bool) {
-	ctl, from := processtest.Pulsectl(s.t, s.socket()), flags+" --scheduled --from kafka://"+source.Kafka
+	ctl, from := processtest.Pulsectl(s.t, s.socket()), flags+" --from kafka://"+source.Kafka
 	var output strings.Builder
 	mirror, exited := ctl.Command(strings.Fields("mirror run"+from)...), make(chan struct{})
 	mirror.Stdout, mirror.Stderr = &output, &output

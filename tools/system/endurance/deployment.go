@@ -96,7 +96,7 @@ func (d *deployment) startStandby(ctx context.Context, arguments []string) error
 		return err
 	}
 	mirror, err := process.Launch(filepath.Join(d.programs, "pulsectl"), filepath.Join(d.dir, "mirror.log"),
-		"--brokers", standby.Address, "--timeout", patience.String(), "mirror", "run", "--scheduled", "--interval", "5s",
+		"--brokers", standby.Address, "--timeout", patience.String(), "mirror", "run", "--interval", "5s",
 		"--metrics", metrics, "--from", "kafka://"+d.cluster.Nodes[0].Kafka)
 	if err == nil {
 		d.servers = append(d.servers, server{Process: mirror, name: "mirror", url: "http://" + metrics})

@@ -114,7 +114,8 @@ func TestMirrorWithTLSAndPasswords(t *testing.T) {
 	mirror("status", restricted("--topic", "order*")...).expect(0, "orders  missing")
 	mirror("status", restricted()...).expect(3, `unreadable`, `may hide topics that match "*"`)
 
-	run := mirror("run", login(sourceFiles+"/app", "--interval", "20ms", "--metrics", "127.0.0.1:0")...)
+	mirror("run", login(sourceFiles+"/app")...).expect(1, "--users=false")
+	run := mirror("run", login(sourceFiles+"/app", "--users=false", "--interval", "20ms", "--metrics", "127.0.0.1:0")...)
 	run.await(`progress topics=1 problems=0 lag=0 messages=3`)
 	response, err := http.Get(run.await(`http://\S+/metrics`))
 	must(t, err)

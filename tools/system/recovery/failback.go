@@ -51,13 +51,13 @@ func (b *batch) failBack() *broker {
 	markedAtHome := slices.DeleteFunc(slices.Clone(b.applications), func(a *application) bool {
 		return !a.facts.get(resetName).may(marked)
 	})
-	stop := b.startMirror(home, away, "--hold-groups")
+	stop := b.startMirror(home, away)
 	defer func() { stop() }()
 	b.switchSites(home, away, load)
 	stop()
 
 	b.play(away, 1)
-	stop = b.startMirror(away, home, "--hold-groups")
+	stop = b.startMirror(away, home)
 	b.play(away, 2)
 	b.switchSites(away, home, load)
 	stop()

@@ -50,14 +50,14 @@ func (b *batch) promoteMirror() *broker {
 }
 
 func mirrorFlags(source *broker) string {
-	return " --scheduled --from kafka://" + source.Nodes[0].Kafka
+	return " --from kafka://" + source.Nodes[0].Kafka
 }
 
 // startMirror starts pulsectl mirror run, and returns a function that kills it.
-func (b *batch) startMirror(source, standby *broker, flags ...string) (stop func()) {
+func (b *batch) startMirror(source, standby *broker) (stop func()) {
 	log := must(os.OpenFile(filepath.Join(b.dir, "mirror.log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644))
 	defer log.Close()
-	mirror := b.pulsectl(standby.address(), strings.Join(append([]string{"mirror run" + mirrorFlags(source)}, flags...), " "))
+	mirror := b.pulsectl(standby.address(), "mirror run"+mirrorFlags(source))
 	mirror.Stderr = log
 	check(mirror.Start())
 	return sync.OnceFunc(func() {

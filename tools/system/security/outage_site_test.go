@@ -99,7 +99,7 @@ func (s *outageSite) clientLog() string { return string(must(os.ReadFile(s.path(
 
 func (s *outageSite) startMirror(name string, flags []string) {
 	pulsectl := processtest.CLI{T: s.T, Program: s.Ctl.Program}
-	mirror := pulsectl.Command(append([]string{"mirror", "run"}, flags...)...)
+	mirror := pulsectl.Command(append([]string{"mirror", "run", "--users=false", "--exclude-group", "audit-*"}, flags...)...)
 	mirror.Stderr = s.openLog(name)
 	check(mirror.Start())
 	s.Cleanup(func() {

@@ -5,15 +5,15 @@ import "github.com/pulsemq/pulsemq/tools/system/process"
 // A cache is a consumer group that runs at both sites on purpose, and needs every message at each. It already reads at
 // the standby when it starts at the active site. The ledger treats it as two groups with one name.
 
-// startCache starts a cache, unless --hold-groups would hold it.
+// exceptCaches lets the caches run at a standby.
+const exceptCaches = " --exclude-group cache-*"
+
 func (w *world) startCache(kind, topic string, mirrorDown bool) {
-	if w.holdGroups {
-		return
-	}
 	w.bringBack()
 	w.retireCaches()
 	w.awaitStandby()
 	first, second := w.newGroup(kind, topic), w.newGroup(kind, topic)
+	first.name = "cache-" + first.name
 	first.home, second.home, second.name = w.standby, w.active, first.name
 	w.caches = []*group{first, second}
 	w.send(partition{topic, 0}, 1)
@@ -29,7 +29,7 @@ func (w *world) startCache(kind, topic string, mirrorDown bool) {
 	w.awaitMirrorRound()
 }
 
-// retireCaches checks that the caches get all their messages. It then stops them, as the manual asks before a promotion.
+// retireCaches checks that the caches get all their messages. It then stops them.
 func (w *world) retireCaches() {
 	for _, g := range w.caches {
 		w.ensureMirror()

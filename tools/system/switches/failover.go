@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/system/process"
 )
 
-// These steps follow "After an unplanned failover" in docs/operations/disaster-recovery.md.
+// These steps follow "Fail over" and "Fail back" in docs/operations/mirroring.md.
 
 // These say what happens to the active site.
 const (
@@ -149,7 +149,7 @@ func (w *world) rescue(s *site) {
 			}
 		}
 		w.endReport(s, t.Topic)
-		s.order("discarding", "mirror demote --discard --execute --topic "+t.Topic)
+		s.order("discarding", "mirror demote --discard --execute --topic "+t.Topic+exceptCaches)
 	}
 	w.ledger.count("unlisted message", w.active)
 }

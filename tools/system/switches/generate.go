@@ -11,13 +11,15 @@ type generator struct {
 // after it. Most steps touch one partition, so the others stay quiet.
 func generate(seed int) history {
 	g := &generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0))}
-	g.holdGroups = seed%4 != 3
 	g.addSome(3, "send", "send", "mirror")
 	g.add("join", "join")
 	if seed%3 == 2 { // in the others, a site can be promoted without a schedule topic
 		g.add("schedule")
 	}
 	for range 1 + g.IntN(3) {
+		if seed%4 == 3 {
+			g.add("cache", "send-all")
+		}
 		g.addWork()
 		switch g.IntN(7) {
 		case 0:
@@ -41,9 +43,6 @@ func generate(seed int) history {
 }
 
 func (g *generator) addWork() {
-	if !g.holdGroups {
-		g.add("cache", "send-all")
-	}
 	g.addSome(5, "send", "send", "send", "join", "join", "join", "stop", "start", "commit", "commit", "mirror", "mirror-stop", "settle")
 	if g.IntN(4) == 0 {
 		g.add("reprocess")

@@ -34,15 +34,13 @@ func (w *world) newGroup(kind, topic string) *group {
 		account: account{handledAt: map[int]string{}, owedFrom: map[partition]int{}}}
 }
 
-// join starts a new group. Only --hold-groups lets any group wait at the standby.
+// join starts a new group.
 func (w *world) join(kind string, latest bool, topic, placement string) {
 	g := w.newGroup(kind, topic)
 	if g.latest = latest || kind == shareKind; g.latest { // that is a share group's default
 		g.first = w.ledger.next()
 	}
-	if g.placement = placement; !w.holdGroups {
-		g.placement = activeOnly
-	}
+	g.placement = placement
 	w.groups = append(w.groups, g)
 	w.startGroup(g)
 }

@@ -7,26 +7,16 @@ import (
 	"strings"
 )
 
-// A history's first word says how its mirrors run.
-const (
-	holding    = "hold-groups"
-	notHolding = "plain"
-)
-
 // A history is a list of steps. Every list is valid, because a step that doesn't apply does nothing.
 type history struct {
-	holdGroups bool // every mirror has --hold-groups
-	steps      []step
+	steps []step
 }
 
 // A step is an action's name, followed by its arguments.
 type step []string
 
 func (h history) String() string {
-	words := []string{notHolding}
-	if h.holdGroups {
-		words[0] = holding
-	}
+	var words []string
 	for _, s := range h.steps {
 		words = append(words, strings.Join(s, ":"))
 	}
@@ -39,12 +29,7 @@ func (h history) command() string {
 }
 
 func parseHistory(text string) (h history, _ error) {
-	words := strings.Fields(text)
-	if len(words) == 0 || words[0] != holding && words[0] != notHolding {
-		return h, fmt.Errorf("a history must begin with %s or %s", holding, notHolding)
-	}
-	h.holdGroups = words[0] == holding
-	for _, word := range words[1:] {
+	for word := range strings.FieldsSeq(text) {
 		s := step(strings.Split(word, ":"))
 		a, known := actions[s[0]]
 		if !known {
@@ -66,7 +51,7 @@ func (h history) through(count int) history {
 
 // without returns a history that lacks the steps with the given indexes.
 func (h history) without(indexes ...int) history {
-	shorter := history{holdGroups: h.holdGroups}
+	var shorter history
 	for i, s := range h.steps {
 		if !slices.Contains(indexes, i) {
 			shorter.steps = append(shorter.steps, s)

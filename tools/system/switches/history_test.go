@@ -13,7 +13,7 @@ func TestPrintedHistoryCanBeRunAgain(t *testing.T) {
 			t.Errorf("got %v, %v, want %v", got, err, want)
 		}
 	}
-	for _, text := range []string{"", "send-all", "plain sned", "plain send:orders", "plain send:orders:9"} {
+	for _, text := range []string{"sned", "send:orders", "send:orders:9"} {
 		if _, err := parseHistory(text); err == nil {
 			t.Errorf("%q was accepted", text)
 		}

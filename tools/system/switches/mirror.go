@@ -16,7 +16,7 @@ import (
 )
 
 // mirrorPace makes the mirror commands quicker than their defaults do.
-const mirrorPace = " --scheduled --interval 250ms"
+const mirrorPace = " --interval 250ms"
 
 // clock gets a message and a commit whenever the test waits for the mirror.
 var clock = partition{topic: "clock"}
@@ -60,10 +60,7 @@ func (w *world) ensureMirror() {
 	}
 	m := &mirror{destination: w.standby, exited: make(chan struct{}), metrics: must(process.FreeAddress()),
 		log: filepath.Join(w.dir, fmt.Sprintf("mirror-%d-into-%s.log", len(w.mirrors)+1, w.standby.name))}
-	line := "mirror run --metrics " + m.metrics + mirrorPace + w.active.from()
-	if w.holdGroups {
-		line += " --hold-groups"
-	}
+	line := "mirror run --metrics " + m.metrics + mirrorPace + exceptCaches + w.active.from()
 	w.note("at %s: pulsectl %s", w.standby.name, line)
 	log := must(os.Create(m.log))
 	defer log.Close()
@@ -131,13 +128,13 @@ func (s *site) status(source *site) (all []topicStatus) {
 	return all
 }
 
-// awaitStandby waits until every topic is mirroring, and has no problem. A cache explains a problem.
+// awaitStandby waits until every topic is mirroring, and has no problem.
 func (w *world) awaitStandby() {
 	w.ensureMirror()
 	w.await("mirror problem", func() error {
 		all := w.standby.status(w.active)
 		w.reviewStatus(w.standby, all)
-		i := slices.IndexFunc(all, func(t topicStatus) bool { return t.State != "mirroring" || t.Problem != "" && w.caches == nil })
+		i := slices.IndexFunc(all, func(t topicStatus) bool { return t.State != "mirroring" || t.Problem != "" })
 		return process.Want(i < 0 && len(all) >= len(allTopics), "mirror status at site %s shows %+v", w.standby.name, all)
 	})
 	w.following = true

@@ -1,18 +1,17 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 )
 
-// These steps follow "Switch sites as planned" in docs/operations/disaster-recovery.md.
+// These steps follow "Switch sites as planned" in docs/operations/mirroring.md.
 
 func (w *world) switchAsPlanned(keepOldMirror, startNewMirror bool) {
 	w.checkAndDemote()
 	w.active, w.standby = w.standby, w.active
 	w.active.serving.Store(true)
-	w.active.order("promotion", fmt.Sprint("mirror promote --execute --quiet-period 250ms --wait ", patience, mirrorPace, w.standby.from()))
+	w.active.order("promotion", fmt.Sprint("mirror promote --execute --quiet-period 250ms --wait ", patience, mirrorPace, exceptCaches, w.standby.from()))
 	w.active.checkScheduled(w.standby)
 	w.retireMirrors(keepOldMirror)
 	w.moveGroups()
@@ -32,7 +31,7 @@ func (w *world) cancelSwitch() {
 
 // force promotes the active site without its source. If no consumer is waiting there, the command needn't wait for any.
 func (w *world) force(what string) {
-	line := "mirror promote --force --execute"
+	line := "mirror promote --force --execute" + exceptCaches
 	if !slices.ContainsFunc(w.groups, func(g *group) bool { return g.consumers[w.active] != nil }) {
 		line += " --quiet-period 0 --wait 1ms"
 	}
@@ -57,12 +56,7 @@ func (w *world) checkAndDemote() {
 }
 
 func (w *world) demote(s *site) {
-	line := fmt.Sprint("mirror demote --execute --wait ", patience)
-	// The flag is missing in release 0.8, which -bin can name.
-	if w.holdGroups && bytes.Contains(must(s.command("mirror demote --help").Output()), []byte("--hold-groups")) {
-		line += " --hold-groups"
-	}
-	s.order("demotion", line)
+	s.order("demotion", fmt.Sprint("mirror demote --execute --wait ", patience, exceptCaches))
 	s.serving.Store(false)
 }
 

@@ -7,35 +7,35 @@ const sampleSeeds = 10
 // earlierFaults are short histories that have found a fault. CI runs them too, because seeds change with the generator.
 var earlierFaults = []string{
 	// A consumer skipped the first messages of a quiet partition.
-	"hold-groups send:events:0 join:consumer:latest:events:standby-first switch:stop-old:mirror-later send-all",
+	"send:events:0 join:consumer:latest:events:standby-first switch:stop-old:mirror-later send-all",
 	// It did so after a forced promotion.
-	"hold-groups send:events:0 join:consumer:latest:events:active-first send:events:1 stop:oldest start:oldest cancel send-all",
+	"send:events:0 join:consumer:latest:events:active-first send:events:1 stop:oldest start:oldest cancel send-all",
 	// It did so after a failover, if its group had never been copied. The old site also kept its scheduled messages,
 	// because the new one had none.
-	"hold-groups mirror-stop schedule join:sdk:latest:orders:standby-first join:classic:latest:events:active-first " +
+	"mirror-stop schedule join:sdk:latest:orders:standby-first join:classic:latest:events:active-first " +
 		"join:share:latest:orders:active-first failover:keep-old:crashed send-all",
 	// The old mirror advised deleting the promoted topic.
-	"hold-groups send-all failover:keep-old:crashed send-all send-all return",
+	"send-all failover:keep-old:crashed send-all send-all return",
 	// The standby advised deleting the only copy.
-	"plain send-all commit:orders:1:0 failover:stop-old:rebuilt",
+	"send-all commit:orders:1:0 failover:stop-old:rebuilt",
 	// The old mirror wrote to a demoted topic, which no mirror could then continue.
-	"hold-groups send:events:1 switch:keep-old:mirror-later switch:stop-old:mirror-later send-all",
+	"send:events:1 switch:keep-old:mirror-later switch:stop-old:mirror-later send-all",
 	// A mirror moved a group that was reading at the standby.
-	"plain cache:sdk:orders:mirror-up send-all cache:classic:events:mirror-down send-all cache:consumer:orders:mirror-up send-all",
+	"cache:sdk:orders:mirror-up send-all cache:classic:events:mirror-down send-all cache:consumer:orders:mirror-up send-all",
 	// New groups ran at both sites.
-	"hold-groups send-all commit:events:0:-1 mirror-stop join:worker:earliest:orders:standby-first join:sdk:earliest:events:active-first settle",
+	"send-all commit:events:0:-1 mirror-stop join:worker:earliest:orders:standby-first join:sdk:earliest:events:active-first settle",
 	// A negative commit was not copied.
-	"hold-groups send-all commit:orders:0:-2 switch:stop-old:mirror-now failover:stop-old:disks-lost",
+	"send-all commit:orders:0:-2 switch:stop-old:mirror-now failover:stop-old:disks-lost",
 	// A promotion replaced one in an empty partition.
-	"hold-groups commit:events:1:-1 cancel",
+	"commit:events:1:-1 cancel",
 	// A group that had started over kept its old offsets at the standby.
-	"hold-groups reprocess:sdk:same-kind:orders:mirror-up reprocess:classic:delete-offset:events:mirror-down switch:stop-old:mirror-now",
+	"reprocess:sdk:same-kind:orders:mirror-up reprocess:classic:delete-offset:events:mirror-down switch:stop-old:mirror-now",
 	// It also kept its old kind.
-	"plain reprocess:sdk:other-kind:orders:mirror-restart reprocess:worker:other-kind:events:mirror-up failover:stop-old:disks-lost",
+	"reprocess:sdk:other-kind:orders:mirror-restart reprocess:worker:other-kind:events:mirror-up failover:stop-old:disks-lost",
 	// A failback deleted the messages that the old site lacked.
-	"hold-groups diverge:trim switch:stop-old:mirror-now",
+	"diverge:trim switch:stop-old:mirror-now",
 	// It also brought back the state of a dead letter that had never been copied.
-	"hold-groups diverge:dead-letter",
+	"diverge:dead-letter",
 }
 
 // sample returns the histories that CI runs. A seed's index is its number.

@@ -14,7 +14,6 @@ import (
 type world struct {
 	ctx           context.Context
 	dir, programs string
-	holdGroups    bool
 	journal       *os.File // lists the steps, and the commands with their output
 
 	active, standby  *site
@@ -29,7 +28,7 @@ type world struct {
 
 // play runs a history, and returns its failure or nil.
 func play(ctx context.Context, o *options, h history) *failure {
-	w := &world{ctx: ctx, programs: o.programs, holdGroups: h.holdGroups, bookmarks: map[partition]int64{}}
+	w := &world{ctx: ctx, programs: o.programs, bookmarks: map[partition]int64{}}
 	current := 0
 	f := try(func() {
 		w.setUp()
