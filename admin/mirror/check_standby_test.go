@@ -57,7 +57,7 @@ func TestCheckComparesAStandbyWithItsSource(t *testing.T) {
 	check("ops", "critical group [newcomers]", "[workers] filter=", "critical quota [user:shop]",
 		"[jobs: changed]", "[jobs] The destination lacks the topic's delayed", "[new] The destination lacks the topic.", "count is 2 at the source and 1 here",
 		"[user:intern] Only", "[user:viewer] The destination lacks", "[user:shop] The password differs", "[user:leaver: role:viewer]", "[user:leaver] The principal is disabled",
-		wait, mode, "warning group [workers] paused=true", "[gone] Only the destination", "[new] The topic's delayed", "[jobs] durability", "[jobs] queue.max.deliveries=9", "[user:ops]")
+		wait, mode, "warning group [workers] paused=true", "[gone] Only the destination", "[jobs] durability", "[jobs] queue.max.deliveries=9", "[user:ops]")
 
 	c := newCheck(usersMirror(source, destination, "viewer", Options{}).Mirror)
 	c.checkStandbyUsers(source.ctx)

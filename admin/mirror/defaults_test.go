@@ -39,7 +39,9 @@ func TestAStandbyAndADemotedSiteHoldNewGroups(t *testing.T) {
 	home.commitElsewhere()
 	runMirror(home, away, Options{}).awaitCheckpoint()
 	away.wantJoin("new", false)
-	home.switchTo(away)
+	_, err := home.tryDemote(Options{}, DemoteOptions{})
+	must(t, err)
+	away.force()
 	away.wantJoin("new", true)
 	home.wantJoin("new", false)
 }

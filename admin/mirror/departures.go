@@ -32,15 +32,12 @@ func (m *Mirror) copyDepartures(ctx context.Context, c *checkpoint, confirm conf
 			m.seen[g.name] = seenOffsets{}
 		}
 	}
-	usedErr := m.noteUsedGroups(ctx)
 	remaining := sync.OnceValues(func() (map[string]*sourceGroup, error) { return m.listSourceGroups(ctx) })
 	return inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) error {
 		seen := m.seen[g.name]
 		left := seen.update(g)
-		if c.provisional || g.err != nil || m.used[g.name] || len(left) == 0 {
+		if c.provisional || g.err != nil || len(left) == 0 {
 			return nil
-		} else if usedErr != nil {
-			return fmt.Errorf("group %s: cannot check whether it is in use at the destination: %w", core.Quote(g.name), usedErr)
 		}
 		// A group that was deleted after it was listed has no offsets either, and deletions are not copied.
 		if listed, err := remaining(); listed[g.name] == nil {
@@ -69,26 +66,6 @@ func (m *Mirror) listSourceGroups(ctx context.Context) (map[string]*sourceGroup,
 		byName[g.name] = g
 	}
 	return byName, err
-}
-
-// noteUsedGroups remembers which of the source's groups have members at the destination. On a quiet topic, their
-// offsets don't show that they have moved. It must not run while groups are copied, because CreateQueue joins them.
-func (m *Mirror) noteUsedGroups(ctx context.Context) error {
-	maps.DeleteFunc(m.used, func(group string, _ bool) bool { return m.seen[group] == nil })
-	if len(m.seen) == 0 {
-		return nil
-	}
-	ctx, cancel := m.request(ctx)
-	defer cancel()
-	for g, err := range m.admin.ListGroups(ctx) {
-		if err != nil {
-			return err
-		}
-		if g.Members > 0 {
-			m.used[g.Group] = true
-		}
-	}
-	return nil
 }
 
 // update adds a group's offsets, and returns the topics in which it no longer has any.

@@ -15,12 +15,10 @@ func TestGroupsLeaveATopicAtTheStandbyToo(t *testing.T) {
 	}
 	source.work(2, byName)
 	source.commit("ahead", "jobs", 1)
-	source.commit("active", "jobs", 1)
 	m := runMirror(source, destination, Options{})
 	m.awaitCheckpoint()
 	destination.advance("ahead", "jobs", 2)
-	destination.join("active", "jobs")
-	for _, group := range []string{"workers", "readers", "ahead", "active"} {
+	for _, group := range []string{"workers", "readers", "ahead"} {
 		must(t, source.admin.DeleteGroupOffsets(source.ctx, group, "jobs"))
 	}
 	_, err := source.admin.DeleteTopic(source.ctx, "deleted")
@@ -30,7 +28,7 @@ func TestGroupsLeaveATopicAtTheStandbyToo(t *testing.T) {
 		group, topic string
 		offset       int64
 	}{{"workers", "jobs", -1}, {"readers", "jobs", -1}, {"readers", "other", 1}, {"readers", "deleted", 1},
-		{"ahead", "jobs", 2}, {"active", "jobs", 1}} {
+		{"ahead", "jobs", 2}} {
 		if got, _ := destination.committed(want.group, want.topic); got != want.offset {
 			t.Errorf("got offset %d, want %+v", got, want)
 		}
@@ -42,16 +40,16 @@ func TestGroupsLeaveATopicAtTheStandbyToo(t *testing.T) {
 	destination.wantRun("dead/1", "ready/1")
 }
 
-func TestAGroupThatHasMovedKeepsItsOffsetsWhileItIsDisconnected(t *testing.T) {
+func TestAGroupThatHasMovedKeepsItsOffsetsIfTheSourceDeletesThem(t *testing.T) {
 	source, destination := startFixture(t), startFixture(t)
 	source.create("quiet", 1)
 	source.produce("quiet", 0, "done")
 	source.commit("moved", "quiet", 1)
 	m := runMirror(source, destination, Options{})
 	m.awaitCheckpoint()
-	consumer := destination.join("moved", "quiet")
+	m.stop()
+	m = runMirror(source, destination, Options{Groups: Select(nil, []string{"moved"})})
 	m.awaitCheckpoint()
-	consumer.Close()
 	must(t, source.admin.DeleteGroupOffsets(source.ctx, "moved", "quiet"))
 	m.awaitCheckpoint()
 	if got, _ := destination.committed("moved", "quiet"); got != 1 {

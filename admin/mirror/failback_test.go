@@ -50,7 +50,7 @@ func (s *fixture) wantPaused(want bool) {
 	}
 }
 
-// Both mirrors keep running, and neither has --scheduled.
+// Both mirrors keep running.
 func TestRoundTripsKeepSettingsPausesAndSchedules(t *testing.T) {
 	home, away := startFixture(t), startFixture(t)
 	home.create("jobs", 1, "remote.storage.enable=true", keyAhead+"=1m")

@@ -98,7 +98,10 @@ func TestGroupIsCopiedAroundItsBadPartition(t *testing.T) {
 		t.Errorf("want only the healthy partition and an error, got %v and %v", commits, err)
 	}
 
-	// A consumer commits and leaves between the mirror's read and its write.
+	// A consumer that is no longer held commits and leaves between the mirror's read and its write.
+	destination.alter("t", pulsemq.TopicChange{Unset: []string{keyHeldSelection}})
+	_, err = m.confirmMirror(source.ctx, m.topics["t"])
+	must(t, err)
 	member := destination.join("g", "t")
 	_, err = m.copyGroup(source.ctx, &checkpoint{}, &sourceGroup{name: "g"}, commits, nil, func(string) ([]pulsemq.PartitionDescription, error) {
 		defer member.Close()
@@ -126,14 +129,7 @@ func TestOffsetsFollowTheSourceButNeverRewindAGroupThatAdvanced(t *testing.T) {
 		t.Errorf("the commit's metadata is %q, want the source's", metadata)
 	}
 
-	member := destination.join("app.moved", "t")
-	source.commit("app.moved", "t", 4)
-	m.awaitRounds(5)
-	if offset, _ := destination.committed("app.moved", "t"); offset != 3 {
-		t.Errorf("the mirror moved a group that has a member to offset %d", offset)
-	}
 	m.stop()
-	member.Close()
 	destination.advance("app.moved", "t", 5)
 	source.commit("app.staying", "t", 2)
 	m = runMirror(source, destination, o)

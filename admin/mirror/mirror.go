@@ -70,7 +70,6 @@ type Mirror struct {
 	pending *checkpoint                        // waits for the partitions to reach its watermarks
 	copied  map[string]map[partitionKey]commit // by group: the source's offsets when they were last copied
 	seen    map[string]seenOffsets             // by group
-	used    map[string]bool                    // the groups that have had members at the destination
 	// copiedNegative is like copied for the negative commits.
 	copiedNegative map[string]map[partitionKey]commit
 	// compared has the groups that restartCheck has compared with their copies.
@@ -103,7 +102,7 @@ type Mirror struct {
 
 // New returns a mirror from source to the cluster of admin.
 func New(source *Source, admin *pulsemq.Admin, o Options) *Mirror {
-	return &Mirror{source: source, admin: admin, options: o, used: map[string]bool{},
+	return &Mirror{source: source, admin: admin, options: o,
 		writers: make(chan struct{}, writersMax), positioners: make(chan struct{}, positionersMax),
 		topics: map[string]*topic{}, fetchers: map[int32]*fetcher{}, warned: map[string]bool{},
 		standby: standby{deadLetterTopics: map[string]bool{}}}

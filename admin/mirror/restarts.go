@@ -120,7 +120,7 @@ func (r *restartCheck) isCopy(group string, o *pulsemq.GroupOffset) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.topics[o.Topic]
-	return t != nil && (o.Replaced && (held || !r.used[group]) || held && t.role.returning)
+	return t != nil && (o.Replaced || held && t.role.returning)
 }
 
 // isStillListed reports whether the source has a group, with the kind that it has in the checkpoint.

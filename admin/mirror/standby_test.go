@@ -534,17 +534,15 @@ func TestStandbyDoesNotLogTheTrimsThatItCopies(t *testing.T) {
 }
 
 func TestMirrorCopiesMessagesWhileItReadsTheQueues(t *testing.T) {
-	source, destination := startFixture(t), startFixture(t)
-	source.create("jobs", 1)
-	source.produce("jobs", 0, "dead", "done")
-	source.send(delayed("later", time.Hour))
+	destination, source := failOverWithUncopiedSchedules(t)
+	source.produce("jobs", 0, "new")
 	m := newMirror(source, destination, Options{})
 	m.mode = modeRun
-	// The round warns about the delayed message while it reads the queues.
-	warned := false
+	// The round logs the removal of the delayed message while it reads the queues.
+	logged := false
 	m.options.Log = slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-		if strings.Contains(a.Value.String(), "--scheduled") {
-			warned = true
+		if strings.Contains(a.Value.String(), "removed a topic's delayed messages") {
+			logged = true
 			if _, totals := m.Status(); totals.WatermarksAt.IsZero() {
 				t.Error("want the lag to be known")
 			} else {
@@ -556,8 +554,8 @@ func TestMirrorCopiesMessagesWhileItReadsTheQueues(t *testing.T) {
 	ctx, stop := context.WithCancel(source.ctx)
 	defer m.goroutines.Wait()
 	defer stop()
-	if m.round(ctx, true); !warned {
-		t.Error("want a warning about the delayed message")
+	if m.round(ctx, true); !logged {
+		t.Error("want the removal of the delayed message in the log")
 	}
 }
 
