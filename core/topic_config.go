@@ -267,7 +267,7 @@ var topicKeys = []TopicKey{
 		"Comma-separated groups that get no messages from the mirror until it is promoted. pulsectl mirror run sets it.",
 		func(c *TopicConfig) any { return &c.MirrorState.HeldGroups }},
 	{"mirror.held.selection", "", boundedTextDomain("list of patterns", HeldGroupsBytesMax),
-		"Comma-separated patterns of more groups that get no messages from the mirror until it is promoted. A pattern that begins with ! excludes groups. pulsectl mirror sets it if you use --hold-groups.",
+		"Comma-separated patterns of more groups that get no messages from the mirror until it is promoted. A pattern that begins with ! excludes groups. pulsectl mirror sets it.",
 		func(c *TopicConfig) any { return &c.MirrorState.HeldSelection }},
 	{"mirror.released.groups", "", boundedTextDomain("list of groups", HeldGroupsBytesMax),
 		"Comma-separated groups that get messages from the mirror even if it holds them. pulsectl mirror promote sets it, so that consumers without an offset start before the producers.",

@@ -108,7 +108,10 @@ func (m *Mirror) removeReaders(ctx context.Context, group string) error {
 		}
 	}
 	if len(holding) > 0 {
-		err = m.replaceHeldOffsets(ctx, group, holding, nil)
+		if err = m.replaceHeldOffsets(ctx, group, holding, nil); err == nil {
+			m.options.Log.Warn("stopped a group that was reading here; to let it run before the promotion, add --exclude-group",
+				"group", group, "topics", holding)
+		}
 	}
 	if errors.Is(err, pulsemq.ErrGroupNotEmpty) || errors.Is(err, pulsemq.ErrUnknownGroup) {
 		return nil

@@ -150,7 +150,19 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 		return p, fmt.Errorf("the topics were promoted, but the final check for late messages failed: %w", err)
 	}
 	for key, mark := range marks {
-		if copied := c.watermarks[key]; mark > copied {
+		copied := c.watermarks[key]
+		if mark > copied { // a running mirror may have copied more during the wait for consumers
+			d, err := within(ctx, m, func(ctx context.Context) (pulsemq.TopicDescription, error) {
+				return m.admin.DescribeTopic(ctx, key.topic)
+			})
+			if err != nil {
+				return p, fmt.Errorf("the topics were promoted, but the source has late messages, which pulsectl mirror status lists: %w", err)
+			}
+			if ends := strings.Split(setting(&d, keyPromoted).Value, ","); len(ends) == len(d.Partitions) && int(key.number) < len(ends) {
+				copied = max(copied, number(ends[key.number]))
+			}
+		}
+		if mark > copied {
 			return p, fmt.Errorf("the topics were promoted, but topic %s partition %d has received messages at the source since then (offsets %d to %d); stop its producer, and send those messages again (except delayed messages and cron runs that were copied: cancel those at the source)",
 				core.Quote(key.topic), key.number, copied, mark-1)
 		}

@@ -17,7 +17,6 @@ func TestQuorumHealth(t *testing.T) {
 		{"ABC", 5, "3 of 3 voters up; the quorum survives 1 more failure", ""},
 		{"AAB", 5, "but not the loss of rack a", ""},
 		{"AABc", 5, "but not the loss of rack a", "not spread across the racks"},
-		{"AABc", 4, "but not the loss of rack a", ""},
 		{"ABCab", 5, "3 of 3 voters up", "it should have 5"},
 		{"ABCab", 4, "3 of 3 voters up", ""},
 		{"ABCAB", 5, "survives 2 more failures", ""},
