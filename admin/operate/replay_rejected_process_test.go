@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
-// replayAsReleasedSDK sends a job to the group "jobs" as the SDKs up to 0.7 do, without marking the request.
+// replayAsReleasedSDK sends a job to the group "jobs" as four SDKs of 0.9 do, without marking the request.
 func (q *guardedQueue) replayAsReleasedSDK(options ...pulsemq.ClientOption) error {
 	return q.node.Connect(options...).Transact(q.ctx, func(tx *pulsemq.Tx) error {
 		return tx.Send(&pulsemq.Message{Topic: "jobs", Key: []byte("a"), Value: []byte("1"), ReplayGroup: "jobs"})
@@ -37,19 +37,13 @@ func TestTheBrokerRejectsAnSDKsReplayToAFullQueue(t *testing.T) {
 	processtest.Must(t, replay(2))
 }
 
-func TestTheBrokerChecksReleasedClientsUnlessTheyCheckTheirOwnReplays(t *testing.T) {
+func TestTheBrokerChecksAReplayThatIsNotMarked(t *testing.T) {
 	q := newGuardedQueue(t)
 	q.set("cleanup.policy", "compact")
-	for _, c := range []struct {
-		name, version string
-		checked       bool
-	}{{"pulsemq-python", "0.7.0", true}, {"pulsectl", "0.5.0", true}, {"pulsectl", "0.6.0", false},
-		{"pulsectl", "0.7.0-dev+8f0d86f", false}, {"pulsectl", "v0.7.0", false}, {"pulsectl", "v0.5.0", true},
-		{"admin-api", "", false}} {
+	for _, name := range []string{"pulsemq-python", "pulsectl", "admin-api"} {
 		q.send("jobs", "a=2")
-		err := q.replayAsReleasedSDK(pulsemq.ClientName(c.name), pulsemq.ClientVersion(c.version))
-		if c.checked && !errors.Is(err, proto.CodeInvalidRequest) || !c.checked && err != nil {
-			t.Errorf("%+v: got the error %v", c, err)
+		if err := q.replayAsReleasedSDK(pulsemq.ClientName(name)); !errors.Is(err, proto.CodeInvalidRequest) {
+			t.Errorf("%s: got the error %v, want a rejection", name, err)
 		}
 	}
 }
