@@ -71,7 +71,7 @@ func (m *Metadata) PlanAccess(a *access.Alteration) (c *AccessAlter, firstUser b
 	if c.Changes, err = m.access.Expand(&c.Alteration); err != nil {
 		return nil, false, err
 	}
-	if n := len(c.changes()); n > accessAlterBytesMax {
+	if n := len(c.changes()); n > accessAlterBytesMax && !a.InBatch {
 		return nil, false, proto.CodeInvalidRequest.Errorf(
 			"the changes total %d bytes, but the limit is %d: split them into several requests", n,
 			accessAlterBytesMax)

@@ -53,6 +53,7 @@ const (
 	kindFeatureRaise       = 36
 	kindAccessAlterChecked = 39 // AccessAlter that must leave an administrator who can sign in
 	kindGuarded            = 40
+	kindBatch              = 48
 	kindQueueAlter         = 56
 	kindRemoteSet          = 64
 )
@@ -96,6 +97,7 @@ var commandKinds = map[uint8]struct {
 	kindFeatureRaise:            {core.LevelFirst, func() Command { return new(FeatureRaise) }},
 	kindAccessAlterChecked:      {core.LevelIntegrity, func() Command { return &AccessAlter{access.Alteration{SignIn: access.Passwords}} }},
 	kindGuarded:                 {core.LevelSafeguards, func() Command { return new(Guarded) }},
+	kindBatch:                   {core.LevelSafeDefaults, func() Command { return new(Batch) }},
 	kindQueueAlter:              {core.LevelQueues, func() Command { return new(QueueAlter) }},
 	kindRemoteSet:               {core.LevelTiering, func() Command { return new(RemoteSet) }},
 }

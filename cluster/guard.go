@@ -55,6 +55,16 @@ func (m *Metadata) GuardOf(request any) *Guard {
 	if m.featureLevel < core.LevelSafeguards || !m.Clustered() {
 		return nil
 	}
+	return m.SubjectsOf(request)
+}
+
+// compound is a request that consists of other admin requests.
+type compound interface {
+	Parts() (seen uint64, requests []any)
+}
+
+// SubjectsOf is like GuardOf, but also returns a guard where commands don't store one.
+func (m *Metadata) SubjectsOf(request any) *Guard {
 	g := new(Guard)
 	add := func(subject ...any) {
 		g.Slots = append(g.Slots, byte(crc32.ChecksumIEEE(fmt.Appendln(nil, subject...))))
@@ -66,6 +76,14 @@ func (m *Metadata) GuardOf(request any) *Guard {
 		add("topic", name)
 	}
 	switch r := request.(type) {
+	case compound:
+		var parts []any
+		g.Seen, parts = r.Parts()
+		for _, part := range parts {
+			if subjects := m.SubjectsOf(part); subjects != nil { // a new topic's name is checked instead
+				g.Slots = append(g.Slots, subjects.Slots...)
+			}
+		}
 	case *proto.AlterTopicRequest:
 		g.Seen = r.MetadataEpoch
 		addTopic(r.Name, r.TopicID)
@@ -80,6 +98,11 @@ func (m *Metadata) GuardOf(request any) *Guard {
 		for i := range r.Changes {
 			name, _ := access.ChangedPrincipal(&r.Changes[i])
 			add("principal", name)
+			if e := m.access.Entry(name); e != nil && r.InBatch { // a plan depends on whether a role has a deny
+				for _, role := range e.Roles {
+					add("principal", role)
+				}
+			}
 		}
 	case *proto.AlterClusterRequest:
 		g.Seen = r.MetadataEpoch

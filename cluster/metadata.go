@@ -101,6 +101,8 @@ type Change struct {
 	// ProducerFirst and ProducerCount are the block that was reserved.
 	ProducerFirst core.ProducerID
 	ProducerCount uint32
+
+	batched []Change // of a Batch; see ByTopic
 }
 
 // NewMetadata returns the state before the first command.
@@ -217,6 +219,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		m.producerNext += core.ProducerID(c.Count)
 	case *AccessAlter:
 		err = m.accessAlter(c)
+	case *Batch:
+		err = m.applyBatch(c, change)
 	case *Guarded:
 		err = m.applyGuarded(c, change)
 	case *QueueAlter:

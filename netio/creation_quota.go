@@ -27,7 +27,7 @@ func attachQuota(r *mail.Request, q *mail.Quota) {
 		if q.Groups > 0 {
 			body.Quota = q
 		}
-	case *proto.CreateTopicRequest, *proto.AlterTopicRequest, *proto.MetadataRequest, *mail.Assigned:
+	case *proto.CreateTopicRequest, *proto.AlterTopicRequest, *proto.MetadataRequest, *mail.Assigned, *mail.Batch:
 		if q.Topics+q.Partitions > 0 {
 			r.Body = &mail.Limited{Body: body, Quota: q}
 		}

@@ -162,7 +162,7 @@ func cacheUsed[K comparable](used map[K]access.PermissionSet, key K, permission 
 
 func (c *Conn) deny(resource proto.Resource, name string, permission proto.Right) *proto.Error {
 	if resource == proto.ResourceTopic {
-		if permission == proto.RightSee { // a consumer that can't look up its topic never gets to read it
+		if permission == proto.RightSee && !c.login.previewing { // a consumer that can't look up its topic never gets to read it
 			c.recordFailedRead(c.reactor.view.TopicByName(name), proto.CodeNotAllowed, true)
 		}
 		name, _ = proto.ScheduledFor(name) // grants and ACLs name the topic, not its schedule topic
@@ -202,8 +202,10 @@ func (c *Conn) deny(resource proto.Resource, name string, permission proto.Right
 }
 
 func (c *Conn) denial(object string, permission proto.Right, on string) *proto.Error {
-	c.reactor.Stats.Denials++
-	c.Audit(core.AuditAccess, core.AuditDenied, object, permission.String())
+	if !c.login.previewing {
+		c.reactor.Stats.Denials++
+		c.Audit(core.AuditAccess, core.AuditDenied, object, permission.String())
+	}
 	return proto.CodeNotAllowed.Errorf("%s does not have the %v permission on %s", c.Principal.Name,
 		permission, on)
 }

@@ -108,6 +108,7 @@ type loginState struct {
 	authorization *authorization   // nil until authenticated, unless a deny applies
 	version       uint64           // authState.version at the last checkAccess
 	proxy         bool             // see Conn.DetectProxy
+	previewing    bool             // see Conn.WithoutRecordingDenials
 	reads         reads
 	lostRead      string // see Conn.LostRead
 

@@ -45,6 +45,7 @@ const (
 	CommandMarkDeadLetters      Command = 51
 	CommandAlterAccess          Command = 60
 	CommandDescribeAccess       Command = 61
+	CommandApplyChanges         Command = 65
 	CommandDescribeBroker       Command = 70
 	CommandCloseConnection      Command = 71
 	CommandAcknowledgeAlert     Command = 72
@@ -109,6 +110,7 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandMarkDeadLetters, Name: "MARK_DEAD_LETTERS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterAccess, Name: "ALTER_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandApplyChanges, Name: "APPLY_CHANGES", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeBroker, Name: "DESCRIBE_BROKER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandCloseConnection, Name: "CLOSE_CONNECTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAcknowledgeAlert, Name: "ACKNOWLEDGE_ALERT", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -214,6 +216,8 @@ func commandName(c Command) string {
 		return "ALTER_ACCESS"
 	case CommandDescribeAccess:
 		return "DESCRIBE_ACCESS"
+	case CommandApplyChanges:
+		return "APPLY_CHANGES"
 	case CommandDescribeBroker:
 		return "DESCRIBE_BROKER"
 	case CommandCloseConnection:
@@ -337,6 +341,8 @@ func NewRequest(c Command) Message {
 		return new(AlterAccessRequest)
 	case CommandDescribeAccess:
 		return new(DescribeAccessRequest)
+	case CommandApplyChanges:
+		return new(ApplyChangesRequest)
 	case CommandDescribeBroker:
 		return new(DescribeBrokerRequest)
 	case CommandCloseConnection:
@@ -456,6 +462,8 @@ func NewResponse(c Command) Message {
 		return new(AlterAccessResponse)
 	case CommandDescribeAccess:
 		return new(DescribeAccessResponse)
+	case CommandApplyChanges:
+		return new(ApplyChangesResponse)
 	case CommandDescribeBroker:
 		return new(DescribeBrokerResponse)
 	case CommandCloseConnection:

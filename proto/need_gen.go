@@ -52,6 +52,7 @@ var needs = [128]Need{
 	CommandDescribeTransactions: {Listed: true},
 	CommandAbortTransaction:     {Listed: true},
 	CommandAlterAccess:          {Listed: true, Cluster: RightSecure},
+	CommandApplyChanges:         {Listed: true},
 	CommandDescribeAccess:       {Listed: true},
 	CommandDescribeBroker:       {Listed: true, Cluster: RightOperate},
 	CommandCloseConnection:      {Listed: true, Cluster: RightManage},

@@ -233,6 +233,16 @@ func frameCases() []frameCase {
 			&AcknowledgeAlertRequest{Alert: "JobsDeleted", Subject: "mailer"}},
 		{"acknowledge_alert.json", "acknowledge alert response", 72,
 			&AcknowledgeAlertResponse{Cleared: true}},
+		{"apply_changes.json", "apply changes request", 65,
+			&ApplyChangesRequest{MetadataEpoch: 41, TimeoutMs: 30000, Items: []ChangeItem{
+				{Op: ChangeOpCreateTopic, Name: "orders", Partitions: 8, Replicas: 3, Set: []TopicConfig{{Key: "retention.ms", Value: "30d"}}},
+				{Op: ChangeOpAlterQueue, Group: "billing", Unset: []string{"order"}, AllowDataLoss: true},
+				{Op: ChangeOpAlterAccess, Access: &AccessChange{Op: AccessOpAssign, Principal: "user:shop", Role: "role:billing"}},
+				{Op: ChangeOpCheckStartGroup, Name: "orders", Group: "billing"}}}},
+		{"apply_changes.json", "apply changes response", 65,
+			&ApplyChangesResponse{MetadataEpoch: 41, Problems: []ChangeProblem{
+				{Item: WholeResult, Error: Error{Code: CodeInvalidRequest, Text: "no administrator would remain"}},
+				{Item: 0, Error: Error{Code: CodeTopicExists, Text: "the topic exists"}}}}},
 		{"balance_shards.json", "balance shards request", 73,
 			&BalanceShardsRequest{Action: BalancingActionReset, ValidateOnly: true}},
 		{"balance_shards.json", "balance shards response", 73,

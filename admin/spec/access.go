@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -48,11 +47,7 @@ func AccessOf(p *access.Policy) Access {
 // Changes lists the changes that make a policy match a, in the order in which to apply them. It leaves out
 // those that the options don't allow, which Lockouts, KeptACLs and KeptRoles report.
 func (a Access) Changes(actual *access.Policy, o AccessOptions) []proto.AccessChange {
-	changes := actual.KeepingACLs(a.changesByPrincipal(actual, o))
-	if len(pulsemq.SplitAccessChanges(changes)) > 1 { // only a single request is atomic
-		changes = a.StagedChanges(actual, o)
-	}
-	return changes
+	return actual.KeepingACLs(a.changesByPrincipal(actual, o))
 }
 
 func (a Access) changesByPrincipal(actual *access.Policy, o AccessOptions) []proto.AccessChange {
@@ -137,7 +132,7 @@ func entryChanges(has, wanted *access.Entry) (changes []proto.AccessChange) {
 // aclChanges lists the changes that give the wanted principals exactly their wanted allows. With pruning,
 // other principals lose theirs. A deny is removed only by pruning with AllDenies.
 //
-// A long plan is not atomic, so the changes that narrow access are separate from those that widen it.
+// Deleting a principal deletes its allows, so the changes that widen access must follow those of the principals.
 func (a Access) aclChanges(stored []access.ACL, prunes func(access.ACL) bool) (narrowing, widening []proto.AccessChange) {
 	add := func(op proto.AccessOp, acl access.ACL) {
 		if c := (proto.AccessChange{Op: op, ACL: &acl}); acl.Deny == (op == proto.AccessOpAddACL) {

@@ -204,7 +204,7 @@ func (a Access) changesWithPasswords(actual *access.Policy, now time.Time) []pro
 			last = append(last, changes...)
 		}
 	}
-	return slices.Concat(first, a.Changes(actual, AccessOptions{Prune: true, Enable: true}), last)
+	return slices.Concat(first, a.copyChanges(actual, AccessOptions{Prune: true, Enable: true}), last)
 }
 
 // ChangedPrincipals lists the principals that changes are about, in order.

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"slices"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Changes that need several requests can stop after any of them. They are made in these stages, so that nobody
-// gains access in between that the wanted state doesn't give.
+// A long AccessCopy needs several requests, and can stop after any of them. Its changes are made in these stages, so that
+// nobody gains access in between that the wanted state doesn't give.
 const (
 	stageRestrict    = iota // denies, lockouts, revocations, and new roles, which are still empty
 	stageAssignDeny         // assignments of roles that have a deny
@@ -20,8 +21,16 @@ const (
 	stageWidenACLs          // deleting a principal deletes its allows, so they are added last
 )
 
-// StagedChanges is like Changes, but sorts the changes by their stage.
-func (a Access) StagedChanges(actual *access.Policy, o AccessOptions) []proto.AccessChange {
+// copyChanges is like Changes, but stages the changes unless they fit in one request.
+func (a Access) copyChanges(actual *access.Policy, o AccessOptions) []proto.AccessChange {
+	if changes := a.Changes(actual, o); len(pulsemq.SplitAccessChanges(changes)) <= 1 {
+		return changes
+	}
+	return a.stagedChanges(actual, o)
+}
+
+// stagedChanges is like Changes, but sorts the changes by their stage.
+func (a Access) stagedChanges(actual *access.Policy, o AccessOptions) []proto.AccessChange {
 	changes := a.changesByPrincipal(actual, o)
 	stage := stages(actual, changes)
 	slices.SortStableFunc(changes, func(a, b proto.AccessChange) int { return cmp.Compare(stage(a), stage(b)) })

@@ -141,7 +141,7 @@ func TestPruningEndsARolesDenyOnlyIfTheFileManagesIt(t *testing.T) {
 		wanted := Access{Principals: map[string]*access.Entry{"user:a": {Name: "user:a"}}, AllDenies: c.allDenies,
 			ACLs: map[string][]access.ACL{"User:*": accesstest.ACLs("allow User:* read on topic:*")}}
 		o := AccessOptions{Prune: true, Ignore: c.ignore}
-		changes := wanted.StagedChanges(actual, o)
+		changes := wanted.stagedChanges(actual, o)
 		after := applied(t, actual, changes)
 		for _, name := range []string{"user:a", "token:ci"} {
 			has := after.Permissions(&access.Identity{Name: name})
@@ -175,7 +175,7 @@ func TestNobodyGainsAccessPartwayThroughALongPlan(t *testing.T) {
 		wanted.Principals[name] = &access.Entry{Name: name, Grants: reads}
 	}
 	// The old role's deny is replaced, and must apply until then.
-	changes, policy := wanted.Changes(actual, AccessOptions{Prune: true}), actual
+	changes, policy := wanted.copyChanges(actual, AccessOptions{Prune: true}), actual
 	for i := range changes {
 		policy = applied(t, policy, changes[i:i+1])
 		for _, name := range []string{"user:deleted", "user:disabled", "user:jailed", "user:left", "user:moved"} {
@@ -215,7 +215,7 @@ func TestNobodyBecomesAnAdministratorPartwayThroughAPlan(t *testing.T) {
 		{Name: "user:was-admin"}, {Name: "user:was-granted"}, {Name: "user:was-member", Roles: []string{"role:old"}}} {
 		wanted.Principals[e.Name] = &e
 	}
-	changes := wanted.StagedChanges(actual, AccessOptions{Enable: true})
+	changes := wanted.stagedChanges(actual, AccessOptions{Enable: true})
 	for i := range changes {
 		if names := Administrators(applied(t, actual, changes[:i+1])); len(names) > 0 {
 			t.Errorf("the administrators are %v after change %d, %+v", names, i, changes[i])
@@ -230,7 +230,7 @@ func TestAnAdministratorIsDisabledAfterItsSuccessorIsAppointed(t *testing.T) {
 		"user:new": {Name: "user:new", Roles: admin},
 		"user:old": {Name: "user:old", Roles: admin, Disabled: true},
 	}}
-	changes := wanted.StagedChanges(actual, AccessOptions{})
+	changes := wanted.stagedChanges(actual, AccessOptions{})
 	for i := range changes {
 		if len(Administrators(applied(t, actual, changes[:i+1]))) == 0 {
 			t.Errorf("there is no administrator after change %d, %+v", i, changes[i])
@@ -244,7 +244,7 @@ func TestAPrincipalLosesARoleWithADenyAfterItsOtherRoles(t *testing.T) {
 		"deny Role:jail read on topic:pay")
 	wanted := AccessOf(actual)
 	wanted.Principals["user:left"] = &access.Entry{Name: "user:left"}
-	changes := wanted.StagedChanges(actual, AccessOptions{Prune: true})
+	changes := wanted.stagedChanges(actual, AccessOptions{Prune: true})
 	if len(changes) != 2 {
 		t.Fatalf("want both roles to be taken away, got %+v", changes)
 	}
@@ -257,7 +257,7 @@ func TestAPrincipalLosesARoleWithADenyAfterItsOtherRoles(t *testing.T) {
 func TestARoleIsDeletedAfterItsTokens(t *testing.T) {
 	for _, grants := range [][]access.Grant{nil, {{Right: proto.RightSecure, Resource: proto.ResourceCluster}}} {
 		policy := policyWith(t, []access.Entry{{Name: "role:ci", Grants: grants}, {Name: "token:ci", Roles: []string{"role:ci"}}})
-		changes := Access{}.StagedChanges(policy, AccessOptions{Prune: true})
+		changes := Access{}.stagedChanges(policy, AccessOptions{Prune: true})
 		for i := range changes {
 			policy = applied(t, policy, changes[i:i+1])
 		}

@@ -3,6 +3,6 @@
 // Cluster has the topics, cron schedules and queue groups. Target.Plan turns their differences into
 // changes. Access does the same for principals, and a mirror uses it too.
 //
-// A difference is never dropped. It becomes a change, or is reported as unresolved. Each change lists the
-// permissions that it needs, so that a caller who lacks one can compare, but changes nothing.
+// A difference is never dropped. It becomes a change, or is reported as unresolved. The broker judges a plan's
+// changes (Target.Validate), and makes them in one atomic step (Target.Commit).
 package spec

@@ -39,9 +39,9 @@ func (p *planner) planGroups() {
 	for _, name := range sortedKeys(p.actual.groups) {
 		switch _, wanted := p.wanted.Groups[name]; {
 		case wanted, p.actual.groups[name].consumer:
-		case p.prunesGroup(name) && !p.Caller.has(onGroup(name, access.DescribeConfigs).unlessDenied()):
+		case p.prunesGroup(name) && !p.Reader.has(onGroup(name, access.DescribeConfigs).unlessDenied()):
 			p.leave(KindGroup, name, nil, "not compared, because an ACL denies %s reading its settings; to leave it alone, list it under ignore",
-				p.Caller.Name)
+				p.Reader.Name)
 		case p.resetsGroup(name):
 			p.alterGroup(name, nil, compareSettings(nil, p.actual.groups[name].own, core.QueueGroupKeyNames()))
 		case p.prunesGroup(name) && len(p.actual.groups[name].own) == 0: // its workers would start it in a new cluster too
@@ -68,11 +68,11 @@ func leaveCommands(group string, topics []string) string {
 func (p *planner) mayPlanGroup(name string) bool {
 	at, see := p.wanted.Groups[name].path, onGroup(name, proto.RightSee)
 	_, exists := p.actual.groups[name]
-	switch hidden := p.Caller.lacks(see); {
-	case len(hidden) == 0 && !exists:
+	switch hidden := p.Reader.lacks(see); {
+	case hidden == "" && !exists:
 		return true
-	case len(hidden) > 0 && p.Caller.has(onGroup(name, access.AlterConfigs)):
-		p.leave(KindGroup, name, at, "keeps any settings that the file doesn't list; they were not compared, because %s", hidden[0])
+	case hidden != "" && p.Reader.has(onGroup(name, access.AlterConfigs)):
+		p.leave(KindGroup, name, at, "keeps any settings that the file doesn't list; they were not compared, because %s", hidden)
 		return true
 	}
 	return p.mayCompare(KindGroup, name, "the group", at, see, onGroup(name, access.DescribeConfigs).unlessDenied())
@@ -83,7 +83,7 @@ func (p *planner) mayPlanGroup(name string) bool {
 // dead-letter topic stay, because resetting them blindly could run unwanted jobs or redirect failed ones.
 func (p *planner) compareGroup(name string, settings map[string]string) settingsChange {
 	change := compareSettings(settings, p.actual.groups[name].own, core.QueueGroupKeyNames())
-	if p.Caller.has(onGroup(name, proto.RightSee)) {
+	if p.Reader.has(onGroup(name, proto.RightSee)) {
 		return change
 	}
 	g := p.wanted.Groups[name]
@@ -142,18 +142,9 @@ func (p *planner) alterGroup(name string, at path, change settingsChange) {
 	if len(parts) == 0 {
 		return
 	}
-	alter := func(c settingsChange, validateOnly, allowLoss bool) request {
-		return func(ctx context.Context, a *pulsemq.Admin) error {
-			return a.AlterQueue(ctx, name, pulsemq.QueueChange{Set: c.set, Unset: c.unset, ValidateOnly: validateOnly, AllowDataLoss: allowLoss})
-		}
-	}
-	p.add(Change{Kind: KindGroup, Name: name, Text: strings.Join(parts, ", "), at: at,
-		needs:    append(p.topicDeadLetterNeeds("", change), onGroup(name, access.AlterConfigs)),
-		validate: alter(p.validatable(change), true, true),
-		send:     alter(change, false, false), sendWithLoss: alter(change, false, true),
-		countLoss: func(ctx context.Context, a *pulsemq.Admin) (string, error) {
-			return a.QueueChangeLoss(ctx, name, pulsemq.QueueChange{Set: change.set, Unset: change.unset})
-		}})
+	item := change.item(proto.ChangeOpAlterQueue)
+	item.Group = name
+	p.add(Change{Kind: KindGroup, Name: name, Text: strings.Join(parts, ", "), at: at, item: item})
 }
 
 // startGroup starts a group on a topic, or on its new partitions, so that retention waits for its jobs there.
@@ -180,10 +171,8 @@ func (p *planner) startGroup(name, topic string, at path) {
 		text += ", at its oldest message"
 	}
 	p.add(Change{Kind: KindGroup, Name: name, Text: text, at: at,
-		needs: []need{onGroup(name, proto.RightJoin), onTopic(topic, proto.RightConsume),
-			onGroup(name, proto.RightSee), onGroup(name, access.DescribeConfigs).unlessDenied(), // CreateQueue describes both
-			onTopic(topic, proto.RightSee), onTopic(topic, access.DescribeConfigs).unlessDenied()},
-		send: func(ctx context.Context, a *pulsemq.Admin) error {
+		item: pulsemq.ChangeItem{Op: proto.ChangeOpCheckStartGroup, Name: topic, Group: name},
+		run: func(ctx context.Context, a *pulsemq.Admin) error {
 			_, err := a.CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: name, KeepTopic: true})
 			return err
 		}})

@@ -3,6 +3,8 @@ package spec
 import (
 	"fmt"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // Whatever the file says about a started group, its filter changes only if the file lists the group. The broker counts the loss.
@@ -25,7 +27,7 @@ func TestAStartedGroupsFilterNeverChangesUnmarked(t *testing.T) {
 					if c.Name != "refunds" {
 						continue
 					}
-					if changes++; c.countLoss == nil {
+					if changes++; c.item.Op != proto.ChangeOpAlterQueue || c.item.AllowDataLoss {
 						t.Errorf("the losses of %q are not counted", c.Text)
 					}
 				}

@@ -1,44 +1,15 @@
 package spec
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/pulsemq/pulsemq/admin/operate"
-	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
 
 const keyDurability = "durability"
-
-// countLosses asks the broker how many messages each change would lose or reorder, and adds that to its Loss.
-func (t Target) countLosses(ctx context.Context, changes []Change) error {
-	losses, errs := operate.InParallel(changes, func(c Change) (string, error) {
-		if c.countLoss == nil {
-			return "", nil
-		}
-		return within(ctx, t, func(ctx context.Context) (string, error) { return c.countLoss(ctx, t.Admin) })
-	})
-	for i := range changes {
-		c, loss := &changes[i], losses[i]
-		switch err := errs[i]; {
-		case errors.Is(err, pulsemq.ErrLossNotCounted):
-			loss = "the broker is too old to count the messages that the change would lose"
-		case errors.Is(err, pulsemq.ErrNotAllowed): // the plan has a denial
-		case err != nil:
-			return fmt.Errorf("count the losses of %s %s: %w", c.Kind, c.Name, err)
-		}
-		if c.Loss != "" && loss != "" {
-			c.Loss += ", and "
-		}
-		c.Loss += loss
-	}
-	return nil
-}
 
 // weakerProtection says how a change of a topic's settings exposes its messages to a failure, or returns "". The broker
 // has nothing to count there. But a file can make such a change by merely leaving out a setting.

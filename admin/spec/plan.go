@@ -2,10 +2,9 @@ package spec
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 
-	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
@@ -23,8 +22,8 @@ type Options struct {
 	Mirrored func(key string) bool
 	// Selects reports whether a mirror with a value of mirror.selection copies a topic. Nil selects all.
 	Selects func(selection, topic string) bool
-	// Caller is the principal that would apply the changes.
-	Caller Caller
+	// Reader is the principal that compares them.
+	Reader Reader
 }
 
 // The kinds of things that a Change is about.
@@ -46,28 +45,56 @@ type Change struct {
 	// Cron is the expression of the schedule that the change sets, if any.
 	Cron string `json:"-"`
 
-	at       path
-	needs    []need
-	validate request // nil if the broker can't validate the change in advance
-	send     request
-	// These are nil unless the broker can refuse the change for its losses.
-	countLoss    func(context.Context, *pulsemq.Admin) (string, error)
-	sendWithLoss request
+	at   path
+	item pulsemq.ChangeItem
+	// run is set for a step that follows the atomic change, because it is stored in partitions. Its item only checks
+	// the permissions.
+	run func(context.Context, *pulsemq.Admin) error
+	// hidden says why the reader would not see a new topic if it existed already. It is empty if the reader would.
+	hidden string
 }
 
-type request func(context.Context, *pulsemq.Admin) error
+// Access returns the change of a principal, or nil.
+func (c *Change) Access() *proto.AccessChange { return c.item.Access }
 
 // Path returns the keys that lead to the change's cause in the file.
 func (c *Change) Path() []string { return c.at }
 
 // Plan is the difference between a cluster and its wanted state.
 type Plan struct {
-	Changes    []Change  // in the order in which to apply them
+	// Epoch is the metadata epoch from before the cluster was read.
+	Epoch uint64
+	// TooLarge is set if the changes don't fit in one request, so the broker has not judged them.
+	TooLarge error
+
+	Changes    []Change  // first the Atomic ones, and then the LaterSteps
 	Unresolved []Change  // if there are any, the cluster may still differ after the changes
 	Problems   []Problem // mistakes in the wanted state; if there are any, the changes must not be applied
 	Denials    []Problem // the permissions that the caller lacks; if there are any, the changes must not be applied
 	Warnings   []Problem // effects that the file's author may not expect
 	Notes      []string  // the parts of the wanted state that are left to a mirror
+}
+
+// Atomic returns the changes that Target.Commit makes.
+func (p *Plan) Atomic() []Change {
+	if i := slices.IndexFunc(p.Changes, func(c Change) bool { return c.run != nil }); i >= 0 {
+		return p.Changes[:i:i]
+	}
+	return p.Changes
+}
+
+// LaterSteps returns the changes for Target.Run, which start groups and change schedules.
+func (p *Plan) LaterSteps() []Change { return p.Changes[len(p.Atomic()):] }
+
+// AddAccess adds changes of principals to the atomic ones.
+func (p *Plan) AddAccess(changes []proto.AccessChange, describe func(*proto.AccessChange) (name, text string)) {
+	var added []Change
+	for _, c := range changes {
+		name, text := describe(&c)
+		added = append(added, Change{Kind: KindPrincipal, Name: name, Text: text, at: path{"access", name},
+			item: pulsemq.ChangeItem{Op: proto.ChangeOpAlterAccess, Access: &c}})
+	}
+	p.Changes = slices.Concat(p.Atomic(), added, p.LaterSteps())
 }
 
 // planner makes a Plan without any I/O.
@@ -78,14 +105,19 @@ type planner struct {
 
 	prunesTopics, prunesGroups bool
 	role                       role
-	changing                   map[string]bool // the topics that the changes so far create or alter
 
-	changes, unresolved         []Change
+	changes, steps, unresolved  []Change
 	problems, denials, warnings problems
 	notes                       []string
 }
 
-func (p *planner) add(c Change) { p.changes = append(p.changes, c) }
+func (p *planner) add(c Change) {
+	if c.run != nil {
+		p.steps = append(p.steps, c)
+	} else {
+		p.changes = append(p.changes, c)
+	}
+}
 
 func (p *planner) leave(kind, name string, at path, format string, args ...any) {
 	p.unresolved = append(p.unresolved, Change{Kind: kind, Name: name, Text: fmt.Sprintf(format, args...), Unresolved: true, at: at})
@@ -94,23 +126,27 @@ func (p *planner) leave(kind, name string, at path, format string, args ...any) 
 // mayCompare reports whether the caller may read a part of a topic or group. If not, the plan can be neither
 // clean nor applied.
 func (p *planner) mayCompare(kind, name, part string, at path, needs ...need) bool {
-	missing := p.Caller.lacks(needs...)
-	if len(missing) > 0 {
-		p.leave(kind, name, at, "%s was not compared, because %s", part, missing[0])
-		p.denials.add(at, "%s", missing[0])
+	reason := p.Reader.lacks(needs...)
+	if reason != "" {
+		p.unresolved = append(p.unresolved, notCompared(kind, name, part, at, reason))
+		p.denials.add(at, "%s", reason)
 	}
-	return len(missing) == 0
+	return reason == ""
+}
+
+func notCompared(kind, name, part string, at path, reason string) Change {
+	return Change{Kind: kind, Name: name, Text: part + " was not compared, because " + reason, Unresolved: true, at: at, hidden: reason}
 }
 
 func newPlanner(c Cluster, o Options) *planner {
-	p := &planner{Options: o, changing: map[string]bool{},
+	p := &planner{Options: o,
 		prunesTopics: o.Prune && !o.Standby && (c.Topics != nil || c.Queues != nil),
 		prunesGroups: o.Prune && !o.Standby && c.Groups != nil}
 	p.wanted = c.expand(&p.problems)
 	return p
 }
 
-// Plan compares the cluster with a wanted state, and has the broker validate the changes. It changes nothing.
+// Plan compares the cluster with a wanted state. It changes nothing.
 func (t Target) Plan(ctx context.Context, wanted Cluster, o Options) (*Plan, error) {
 	p := newPlanner(wanted, o)
 	actual, err := t.read(ctx, p.scope())
@@ -118,53 +154,7 @@ func (t Target) Plan(ctx context.Context, wanted Cluster, o Options) (*Plan, err
 		return nil, err
 	}
 	t.readDefaults(ctx, actual)
-	plan := p.plan(actual)
-	if len(plan.Problems) > 0 { // the broker would repeat them
-		return plan, nil
-	}
-	_, errs := operate.InParallel(plan.Changes, func(c Change) (any, error) { return nil, t.send(ctx, c.validate) })
-	changes := plan.Changes
-	plan.Changes = nil
-	for i, c := range changes {
-		err := errs[i]
-		if errors.Is(err, pulsemq.ErrTopicExists) && !p.mayCompare(KindTopic, c.Name, "the topic", c.at, onTopic(c.Name, proto.RightSee)) {
-			continue // the topic is hidden from the caller
-		}
-		if plan.Changes = append(plan.Changes, c); err == nil {
-			continue
-		}
-		if errors.Is(err, pulsemq.ErrNotAllowed) {
-			p.denials.add(c.at, "%v", err)
-		} else if errors.Is(err, pulsemq.ErrTopicExists) {
-			return nil, fmt.Errorf("topic %s exists, but was not listed: another client has just created it, or you may not see it; nothing was changed", c.Name)
-		} else if _, rejected := proto.CodeOf(err); rejected && !pulsemq.Retriable(err) {
-			plan.Problems = append(plan.Problems, Problem{c.at, err.Error()})
-		} else {
-			return nil, fmt.Errorf("validate the change of %s %s: %w", c.Kind, c.Name, err)
-		}
-	}
-	plan.Unresolved, plan.Denials = p.unresolved, p.denials
-	if len(plan.Problems) > 0 {
-		return plan, nil
-	}
-	return plan, t.countLosses(ctx, plan.Changes)
-}
-
-// Apply makes one change of a plan, and accepts its Loss. If the change has become harmful since it was planned
-// without a Loss, the broker refuses it.
-func (t Target) Apply(ctx context.Context, c *Change) error {
-	if c.Loss != "" && c.sendWithLoss != nil {
-		return t.send(ctx, c.sendWithLoss)
-	}
-	return t.send(ctx, c.send)
-}
-
-func (t Target) send(ctx context.Context, r request) error {
-	if r == nil {
-		return nil
-	}
-	_, err := within(ctx, t, func(ctx context.Context) (any, error) { return nil, r(ctx, t.Admin) })
-	return err
+	return p.plan(actual), nil
 }
 
 func (p *planner) scope() scope {
@@ -181,23 +171,22 @@ func (p *planner) scope() scope {
 			return len(p.wanted.Groups) > 0 || p.Prune
 		},
 		groupSettings: func(name string) bool {
-			return p.Caller.has(onGroup(name, access.DescribeConfigs).unlessDenied())
+			return p.Reader.has(onGroup(name, access.DescribeConfigs).unlessDenied())
 		},
 		needsGroup: func(name string) bool {
 			_, wanted := p.wanted.Groups[name]
 			return wanted || impliesGroups || p.Prune
 		},
-		messages: func(topic string) bool { return p.Caller.has(onTopic(topic, proto.RightConsume)) },
+		messages: func(topic string) bool { return p.Reader.has(onTopic(topic, proto.RightConsume)) },
 	}
 }
 
-// plan orders the changes so that a dead-letter topic exists before its first use, and a group starts,
-// with its settings, before a schedule can produce a job. Deletions come last.
+// plan orders the changes so that a dead-letter topic exists before its first use, and is deleted after its last.
+// A group starts before a schedule can produce a job.
 func (p *planner) plan(actual *state) *Plan {
 	p.actual = actual
 	p.findRole()
 	p.translateKafkaSettings()
-	p.inheritDenies()
 	topics := deadLettersFirst(sortedKeys(p.wanted.Topics),
 		func(name string) string { return p.wanted.Topics[name].Config[keyDeadLetter] })
 	for _, name := range topics {
@@ -205,22 +194,15 @@ func (p *planner) plan(actual *state) *Plan {
 	}
 	p.planGroups()
 	for _, name := range topics {
-		before := len(p.changes)
+		before := len(p.steps)
 		if p.planSchedules(name); p.leftToMirror(name) {
-			p.changes = p.changes[:before] // the schedules were only checked
+			p.steps = p.steps[:before] // the schedules were only checked
 		}
 	}
 	p.planDeletions()
 	p.warnOfHiddenObjects()
 	p.noteMirrors()
-	for i := range p.changes {
-		c := &p.changes[i]
-		for _, text := range p.Caller.lacks(c.needs...) {
-			p.denials.add(c.at, "%s", text)
-			c.validate = nil // the broker would repeat it
-		}
-	}
-	return &Plan{Changes: p.changes, Unresolved: p.unresolved, Problems: p.problems, Denials: p.denials,
+	return &Plan{Changes: slices.Concat(p.changes, p.steps), Unresolved: p.unresolved, Problems: p.problems, Denials: p.denials,
 		Warnings: p.warnings, Notes: p.notes}
 }
 
@@ -228,11 +210,11 @@ func (p *planner) plan(actual *state) *Plan {
 // each prune only what they may see.
 func (p *planner) warnOfHiddenObjects() {
 	const text = "--prune compares only the %[1]ss that %[2]s may see; comparing all needs the see permission on %[1]s:*"
-	if p.prunesTopics && !p.Caller.has(onTopic("", proto.RightSee)) {
-		p.warnings.add(nil, text, KindTopic, p.Caller.Name)
+	if p.prunesTopics && !p.Reader.has(onTopic("", proto.RightSee)) {
+		p.warnings.add(nil, text, KindTopic, p.Reader.Name)
 	}
-	if p.prunesGroups && !p.Caller.has(onGroup("", proto.RightSee)) {
-		p.warnings.add(nil, text, KindGroup, p.Caller.Name)
+	if p.prunesGroups && !p.Reader.has(onGroup("", proto.RightSee)) {
+		p.warnings.add(nil, text, KindGroup, p.Reader.Name)
 	}
 }
 

@@ -120,8 +120,8 @@ func (p *planner) planSchedules(topic string) {
 		if _, wanted := t.Schedules[name]; !wanted && p.Prune {
 			delete(after, name)
 			p.add(Change{Kind: KindTopic, Name: topic, Text: "delete schedule " + name, at: t.path,
-				needs: []need{onTopic(topic, proto.RightManage)},
-				send: func(ctx context.Context, a *pulsemq.Admin) error {
+				item: pulsemq.ChangeItem{Op: proto.ChangeOpCheckDeleteSchedule, Name: topic},
+				run: func(ctx context.Context, a *pulsemq.Admin) error {
 					_, err := a.DeleteSchedule(ctx, topic, name)
 					return err
 				}})
@@ -150,9 +150,9 @@ func (p *planner) planSchedules(topic string) {
 			verb = "replace"
 		}
 		p.add(Change{Kind: KindTopic, Name: topic, at: at, Cron: s.Cron,
-			needs: []need{onTopic(topic, proto.RightManage), onTopic(topic, proto.RightProduce), onTopic(topic, proto.RightSee)},
-			Text:  fmt.Sprintf("%s schedule %s: %s in %s", verb, name, s.Cron, cmp.Or(s.TimeZone, "UTC")),
-			send: func(ctx context.Context, a *pulsemq.Admin) error {
+			item: pulsemq.ChangeItem{Op: proto.ChangeOpCheckSetSchedule, Name: topic},
+			Text: fmt.Sprintf("%s schedule %s: %s in %s", verb, name, s.Cron, cmp.Or(s.TimeZone, "UTC")),
+			run: func(ctx context.Context, a *pulsemq.Admin) error {
 				_, err := a.SetSchedule(ctx, s)
 				return err
 			}})

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // settingsChange is the difference between two sets of overrides.
@@ -39,10 +41,13 @@ func (c settingsChange) without(drop func(key string) bool) settingsChange {
 	return settingsChange{set, slices.DeleteFunc(slices.Clone(c.unset), drop)}
 }
 
-// touches reports whether the change sets or unsets a key.
-func (c settingsChange) touches(key string) bool {
-	_, set := c.set[key]
-	return set || slices.Contains(c.unset, key)
+// item returns an item that makes the change.
+func (c settingsChange) item(op proto.ChangeOp) pulsemq.ChangeItem {
+	item := pulsemq.ChangeItem{Op: op, Unset: c.unset}
+	for _, key := range sortedKeys(c.set) {
+		item.Set = append(item.Set, proto.TopicConfig{Key: key, Value: c.set[key]})
+	}
+	return item
 }
 
 // describe lists each setting with the override that it replaces.
@@ -138,15 +143,12 @@ func (p *planner) checkReference(at path, name string) bool {
 	return false
 }
 
-// checkDeadLetterTopic checks the dead-letter topic of a topic, or of a group if source is empty. The broker
-// can't check one that the plan has yet to create or change.
+// checkDeadLetterTopic checks the dead-letter topic of a topic, or of a group if source is empty. In a loop, no topic
+// can be created first, so the broker would report only that one is missing.
 func (p *planner) checkDeadLetterTopic(at path, source, target string) {
 	at = at.to("config", keyDeadLetter)
 	if target == "" || !p.checkReference(at, target) {
 		return
-	}
-	if p.configAfter(target).Cleanup.Compacts() {
-		p.problems.add(at, "topic %s is compacted, so it can't be a dead-letter topic", target)
 	}
 	chain := []string{source}
 	for next := target; next != "" && !slices.Contains(chain[1:], next); next = p.configAfter(next).Queue.DeadLetterTopic {
@@ -155,9 +157,4 @@ func (p *planner) checkDeadLetterTopic(at path, source, target string) {
 			return
 		}
 	}
-}
-
-// validatable leaves out a dead-letter topic that the plan has yet to create or change.
-func (p *planner) validatable(c settingsChange) settingsChange {
-	return c.without(func(key string) bool { return key == keyDeadLetter && p.changing[c.set[key]] })
 }

@@ -28,7 +28,6 @@ type state struct {
 }
 
 type topicState struct {
-	id         pulsemq.TopicID
 	partitions uint32
 	replicas   uint16
 	effective  map[string]string // all settings
@@ -105,7 +104,7 @@ func readTopic(ctx context.Context, a *pulsemq.Admin, name string, only scope) (
 	if err != nil {
 		return topicState{}, err
 	}
-	t := topicState{id: d.ID, partitions: uint32(len(d.Partitions)), replicas: d.Replicas,
+	t := topicState{partitions: uint32(len(d.Partitions)), replicas: d.Replicas,
 		effective: map[string]string{}, own: map[string]string{}, schedules: map[string]pulsemq.Schedule{}}
 	for _, c := range d.Config {
 		t.effective[c.Key] = c.Value

@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -37,7 +36,7 @@ func (p *planner) planTopic(name string) {
 		p.problems.add(t.path, "topic %s has been promoted, so this cluster is no longer a standby: remove --standby", name)
 	case p.leftToMirror(name) && !actual.isMirror():
 		p.reportMissingTopic(name)
-	case !exists && p.Caller.has(onTopic(name, access.Create)): // the broker's validation finds a topic that is hidden
+	case !exists && p.Reader.has(onTopic(name, access.Create)): // the broker's validation finds a topic that is hidden
 		p.createTopic(name, settings)
 	case !p.mayCompare(KindTopic, name, "the topic", t.path, onTopic(name, proto.RightSee), onTopic(name, access.DescribeConfigs).unlessDenied()):
 	case exists:
@@ -50,13 +49,8 @@ func (p *planner) planTopic(name string) {
 
 func (p *planner) createTopic(name string, settings map[string]string) {
 	t, change := p.wanted.Topics[name], settingsChange{set: settings}
-	create := func(c settingsChange, validateOnly bool) request {
-		return func(ctx context.Context, a *pulsemq.Admin) error {
-			_, err := a.CreateTopic(ctx, pulsemq.TopicSpec{Name: name, Partitions: valueOf(t.Partitions),
-				Replicas: valueOf(t.Replicas), Config: c.set, ValidateOnly: validateOnly})
-			return err
-		}
-	}
+	item := change.item(proto.ChangeOpCreateTopic)
+	item.Name, item.Partitions, item.Replicas = name, valueOf(t.Partitions), valueOf(t.Replicas)
 	text := "create"
 	if t.Partitions != nil {
 		text += " with " + words.Counted(int(*t.Partitions), "partition")
@@ -65,9 +59,7 @@ func (p *planner) createTopic(name string, settings map[string]string) {
 		text += fmt.Sprintf(", replication factor %d", *t.Replicas)
 	}
 	p.add(Change{Kind: KindTopic, Name: name, Text: strings.Join(append([]string{text}, change.describe(nil)...), ", "),
-		needs: append(p.topicDeadLetterNeeds(name, change), onTopic(name, access.Create)),
-		at:    t.path, validate: create(p.validatable(change), true), send: create(change, false)})
-	p.changing[name] = true
+		at: t.path, item: item, hidden: p.Reader.lacks(onTopic(name, proto.RightSee))})
 }
 
 func (p *planner) alterTopic(name string, settings map[string]string) {
@@ -92,30 +84,9 @@ func (p *planner) alterTopic(name string, settings map[string]string) {
 	if len(parts) == 0 {
 		return
 	}
-	topicChange := func(c settingsChange) pulsemq.TopicChange {
-		return pulsemq.TopicChange{Set: c.set, Unset: c.unset, Partitions: partitions}
-	}
-	alter := func(c pulsemq.TopicChange, validateOnly, allowLoss bool) request {
-		c.ValidateOnly, c.AllowDataLoss = validateOnly, allowLoss
-		return func(ctx context.Context, a *pulsemq.Admin) error {
-			_, err := a.AlterTopic(ctx, name, c)
-			return err
-		}
-	}
-	needs := p.topicDeadLetterNeeds(name, change)
-	if partitions != 0 {
-		needs = append(needs, onTopic(name, access.Alter))
-	}
-	if len(change.set)+len(change.unset) > 0 {
-		needs = append(needs, onTopic(name, access.AlterConfigs))
-	}
-	p.add(Change{Kind: KindTopic, Name: name, Text: strings.Join(parts, ", "), Loss: loss, needs: needs,
-		at: t.path, validate: alter(topicChange(p.validatable(change)), true, true),
-		send: alter(topicChange(change), false, false), sendWithLoss: alter(topicChange(change), false, true),
-		countLoss: func(ctx context.Context, a *pulsemq.Admin) (string, error) {
-			return a.TopicChangeLoss(ctx, name, topicChange(change))
-		}})
-	p.changing[name] = true
+	item := change.item(proto.ChangeOpAlterTopic)
+	item.Name, item.Partitions = name, partitions
+	p.add(Change{Kind: KindTopic, Name: name, Text: strings.Join(parts, ", "), Loss: loss, at: t.path, item: item})
 }
 
 // setAutomatically reports whether an override that the file lacks is not drift. The broker tiers the
@@ -176,18 +147,9 @@ func (p *planner) changeReplicas(name string) {
 	if t.Replicas == nil || *t.Replicas == has {
 		return
 	}
-	change := pulsemq.SetReplicas(name, *t.Replicas)
 	c := Change{Kind: KindTopic, Name: name, at: t.path.to("replicas"),
-		needs: []need{{resource: proto.ResourceCluster, permission: proto.RightManage}},
-		Text:  fmt.Sprintf("change the replication factor from %d to %d", has, *t.Replicas),
-		validate: func(ctx context.Context, a *pulsemq.Admin) error {
-			_, err := a.PlanCluster(ctx, change)
-			return err
-		},
-		send: func(ctx context.Context, a *pulsemq.Admin) error {
-			_, err := a.AlterCluster(ctx, change)
-			return err
-		}}
+		Text: fmt.Sprintf("change the replication factor from %d to %d", has, *t.Replicas),
+		item: pulsemq.ChangeItem{Op: proto.ChangeOpSetReplicas, Name: name, Replicas: *t.Replicas}}
 	if *t.Replicas < has {
 		c.Loss = "it deletes copies of the messages"
 	}

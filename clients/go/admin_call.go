@@ -135,6 +135,8 @@ func readOnly(request proto.Message) bool {
 		return m.ValidateOnly
 	case *proto.AlterClusterRequest:
 		return m.ValidateOnly
+	case *proto.ApplyChangesRequest:
+		return m.ValidateOnly
 	}
 	switch request.Command() {
 	case proto.CommandMetadata, proto.CommandDescribeTopic, proto.CommandVerifyTopic,

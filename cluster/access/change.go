@@ -41,6 +41,7 @@ type Alteration struct {
 
 	MetadataEpoch uint64 // the epoch that the client has seen; not stored
 	Exact         bool   // the changes imply no others (see Expand); not stored
+	InBatch       bool   // it is part of a batch, which limits bytes instead of ChangesMax; not stored
 }
 
 // Level returns the feature level that is needed to store the alteration.
@@ -73,6 +74,9 @@ func (a *Alteration) Level() core.Level {
 	return level
 }
 
+// tooMany reports whether n changes exceed the alteration's limit.
+func (a *Alteration) tooMany(n int) bool { return n > ChangesMax && !a.InBatch }
+
 func changesACL(c *proto.AccessChange) bool {
 	return c.Op == proto.AccessOpAddACL || c.Op == proto.AccessOpRemoveACL
 }
@@ -90,7 +94,7 @@ var invalid = proto.CodeInvalidRequest.Errorf
 
 // Apply returns the policy after all changes, or an error if any of them is invalid.
 func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
-	if n := len(a.Changes); n == 0 || n > ChangesMax {
+	if n := len(a.Changes); n == 0 || a.tooMany(n) {
 		return nil, invalid("the request has %d changes, but must have 1 to %d", n, ChangesMax)
 	}
 	d := p.newDraft(a)
@@ -102,14 +106,7 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 			return nil, err
 		}
 	}
-	for e := range d.copied {
-		if isEmpty(e) {
-			d.remove(e)
-		} else {
-			d.bytes += size(e)
-		}
-	}
-	d.acls = p.acls.with(d.wanted)
+	d.finish(p)
 	switch {
 	case len(d.entries) > principalsMax+len(builtIn) || d.bytes > policyBytesMax:
 		return nil, invalid("this change would result in %d principals using %d bytes, but the limits are %d principals and %d bytes: use roles and prefix grants",
@@ -139,6 +136,18 @@ func (p *Policy) newDraft(a *Alteration) *draft {
 	d := &draft{Policy: *p, alteration: a, copied: make(map[*Entry]bool), wanted: make(map[ACL]bool)}
 	d.entries = slices.Clone(p.entries)
 	return d
+}
+
+// finish completes a draft of p after its last change.
+func (d *draft) finish(p *Policy) {
+	for e := range d.copied {
+		if isEmpty(e) {
+			d.remove(e)
+		} else {
+			d.bytes += size(e)
+		}
+	}
+	d.acls = p.acls.with(d.wanted)
 }
 
 // MustBeCreated reports whether a principal is a user or a role, which must be created before use.

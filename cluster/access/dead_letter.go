@@ -63,8 +63,13 @@ func (d DeadLetterTopics) Routes() (routes []DeadLetterRoute) {
 		}
 	}
 	routes = slices.DeleteFunc(routes, func(r DeadLetterRoute) bool { return r.To == "" || r.To == core.FollowTopic })
-	slices.SortFunc(routes, func(a, b DeadLetterRoute) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
+	slices.SortFunc(routes, CompareRoutes)
 	return slices.Compact(routes)
+}
+
+// CompareRoutes orders routes by From, and then by To.
+func CompareRoutes(a, b DeadLetterRoute) int {
+	return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
 }
 
 // Upstream returns a topic and every topic whose failed jobs can have reached it, which may include core.AnyTopic.

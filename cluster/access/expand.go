@@ -19,24 +19,16 @@ import (
 // Removing an ACL doesn't imply a revocation, because access apply removes the ACL for a file that lists only
 // the grant. Adding an ACL doesn't create its user, because a script may run user create afterward.
 func (p *Policy) Expand(a *Alteration) ([]proto.AccessChange, *proto.Error) {
-	if a.Exact || len(a.Changes) > ChangesMax { // Apply rejects the latter
+	if a.Exact || a.tooMany(len(a.Changes)) { // Apply rejects the latter
 		return a.Changes, nil
 	}
-	x := expansion{draft: p.newDraft(a), index: equivalentACLs{}, kept: aclsIn(a.Changes, proto.AccessOpAddACL)}
+	x := p.newExpansion(a)
 	for _, c := range a.Changes {
-		if x.createsUser(&c) {
-			x.add(proto.AccessChange{Op: proto.AccessOpCreate, Principal: c.Principal})
-		}
-		if c.Op == proto.AccessOpRevoke && c.Grant != nil && GrantProblem(c.Grant) == "" && !BuiltIn(c.Principal) {
-			x.revoke(c)
-		} else {
-			x.add(c)
-		}
-		if x.err != nil {
+		if x.expand(c); x.err != nil {
 			return nil, x.err
 		}
 	}
-	if len(x.changes) > ChangesMax {
+	if a.tooMany(len(x.changes)) {
 		return nil, invalid("the request has %d changes, including those to equivalent ACLs, but the limit is %d: split it into several requests",
 			len(x.changes), ChangesMax)
 	}
@@ -50,6 +42,22 @@ type expansion struct {
 	kept    map[ACL]bool
 	changes []proto.AccessChange
 	err     *proto.Error
+}
+
+func (p *Policy) newExpansion(a *Alteration) *expansion {
+	return &expansion{draft: p.newDraft(a), index: equivalentACLs{}, kept: aclsIn(a.Changes, proto.AccessOpAddACL)}
+}
+
+// expand adds a change with those that it implies.
+func (x *expansion) expand(c proto.AccessChange) {
+	if x.createsUser(&c) {
+		x.add(proto.AccessChange{Op: proto.AccessOpCreate, Principal: c.Principal})
+	}
+	if c.Op == proto.AccessOpRevoke && c.Grant != nil && GrantProblem(c.Grant) == "" && !BuiltIn(c.Principal) {
+		x.revoke(c)
+	} else {
+		x.add(c)
+	}
 }
 
 func (x *expansion) add(c proto.AccessChange) {

@@ -55,7 +55,7 @@ func newAccessExplain(s *session) *cobra.Command {
 			if reported := q.reported; id.Name == reported.Caller {
 				id.Groups, id.Subject = reported.CallerGroups, cmp.Or(subject, reported.CallerSubject)
 			} else if !reported.Complete {
-				return lacksSecure(reported)
+				return lacksSecure(reported.Caller)
 			}
 			for _, group := range groups {
 				id.Groups = append(id.Groups, access.Group+group)
@@ -118,7 +118,7 @@ func newAccessWho(s *session) *cobra.Command {
 				return err
 			}
 			if !q.reported.Complete {
-				return lacksSecure(q.reported)
+				return lacksSecure(q.reported.Caller)
 			}
 			var list []allowance
 			for _, name := range q.candidates() {

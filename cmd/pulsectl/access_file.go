@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -117,15 +116,19 @@ func newAccessExport(s *session) *cobra.Command {
 		Example: "  pulsectl access export > access.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, r, err := s.connectForReview(cmd.Context())
+			client, err := s.connect(cmd.Context())
 			if err != nil {
 				return err
 			}
-			client.Close()
-			if !r.Complete {
-				return lacksSecure(r.Access)
+			defer client.Close()
+			r, err := spec.Target{Admin: client.Admin(), Timeout: s.timeout}.Reader(cmd.Context())
+			if err != nil {
+				return err
 			}
-			all := declareAll(r.policy)
+			if !r.Secure {
+				return lacksSecure(r.Name)
+			}
+			all := declareAll(r.Policy)
 			if s.output == outputJSON {
 				return printJSON(s, all)
 			}
@@ -140,50 +143,23 @@ func newAccessExport(s *session) *cobra.Command {
 
 // newAccessApply builds the apply command, or the diff command, which only previews the changes.
 func newAccessApply(s *session, verb string) *cobra.Command {
-	var file string
-	var options spec.AccessOptions
+	var flags applyFlags
+	run := s.apply
 	cmd := &cobra.Command{
 		Use:     verb,
 		Short:   "Apply principals from a YAML file (set new users' passwords with user rotate)",
 		Example: "  pulsectl access " + verb + " -f access.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, wanted, err := readDeclarations(file)
+			all, err := readDeclarations(flags.file)
 			if err != nil {
-				return fmt.Errorf("%s: %w", file, err)
+				return fmt.Errorf("%s: %w", flags.file, err)
 			}
-			client, r, err := s.connectForReview(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			if !r.complete() {
-				return lacksSecure(r.Access)
-			}
-			p := planAccessFile(r, all, wanted, options)
-			if verb == "apply" {
-				p.problems = append(p.problems, p.refusals...)
-			}
-			if len(p.problems) > 0 {
-				return fmt.Errorf("%s: %s", strings.Join(append([]string{file}, p.problems[0].Path[1:]...), ": "), p.problems[0].Text)
-			}
-			s.warn(&clusterFile{name: file}, slices.Concat(p.warnings, p.refusals))
-			s.warnOfUnresolved(p.unresolved)
-			if verb == "apply" {
-				ctx, cancel := context.WithTimeout(cmd.Context(), s.timeout)
-				defer cancel()
-				if err := s.sendAccessChanges(ctx, client.Admin(), p.changes); err != nil {
-					return err
-				}
-				return s.reportWithheld(file, p.unresolved)
-			}
-			if err := s.printChanges(p.changes); err != nil || len(p.changes)+len(p.unresolved) == 0 {
-				return err
-			}
-			return fmt.Errorf("the cluster differs from %s", file)
+			return s.withPlan(cmd.Context(), &clusterFile{name: flags.file, Access: all, onlyAccess: true}, &flags, run)
 		},
 	}
 	if verb == "diff" {
+		run = s.diffAccess
 		cmd.Short = "Show what apply would change, and exit with 1 if there are differences"
 	} else {
 		cmd.Long = `Makes the changes that pulsectl access diff shows. Give each new user a password with
@@ -193,52 +169,37 @@ A deny stays without --prune, and a disabled principal stays disabled without
 --` + enableFlag + `. If the cluster still differs from the file for that reason,
 apply makes all other changes and exits with 3.`
 	}
-	cmd.Flags().StringVarP(&file, "file", "f", "", "YAML `file` in the format that export prints")
+	cmd.Flags().StringVarP(&flags.file, "file", "f", "", "YAML `file` in the format that export prints")
 	_ = cmd.MarkFlagRequired("file")
-	cmd.Flags().BoolVar(&options.Prune, "prune", false, "delete principals and ACLs that are not in the file")
-	cmd.Flags().BoolVar(&options.Enable, enableFlag, false, enableUsage)
+	cmd.Flags().BoolVar(&flags.prune, "prune", false, "delete principals and ACLs that are not in the file")
+	cmd.Flags().BoolVar(&flags.enable, enableFlag, false, enableUsage)
 	return cmd
 }
 
-// planAccessFile compares an access file with the cluster.
-func planAccessFile(r accessReview, all map[string]declaration, wanted *spec.Access, o spec.AccessOptions) (p accessPlan) {
-	p.compare(all, wanted, r.policy, o)
-	p.requireSecure(r)
-	after := p.rehearse(r.policy, &r.caller)
-	if after == nil {
-		return p
+func (s *session) diffAccess(_ context.Context, p *filePlan) error {
+	s.warnOfRefusals(p)
+	s.warnOfUnresolved(p.Unresolved)
+	if err := s.printPlanned(p.file, p.Changes...); err != nil || len(p.Changes)+len(p.Unresolved) == 0 {
+		return err
 	}
-	p.checkNewRestrictions(after)
-	if !r.caller.UsesAdminSocket() {
-		p.checkAdministrator(r.policy, after, &r.caller)
-	}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		p.addProblem(checkRoleLimits(all[name].Quota, roleLimitsFor(after, name)), name)
-	}
-	return p
+	return fmt.Errorf("the cluster differs from %s", p.file.name)
 }
 
-func readDeclarations(path string) (map[string]declaration, *spec.Access, error) {
+func readDeclarations(path string) (map[string]declaration, error) {
 	data, err := readYAMLFile(path)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	in := yaml.NewDecoder(strings.NewReader(yamlfile.Text(data)))
 	in.KnownFields(true)
 	var all map[string]declaration
 	if err := in.Decode(&all); err != nil && err != io.EOF {
-		return nil, nil, err
+		return nil, err
 	}
 	if len(all) == 0 || in.Decode(new(any)) != io.EOF { // --prune would delete unread entries
-		return nil, nil, errors.New("the file must contain a single YAML document with at least one principal")
+		return nil, errors.New("the file must contain a single YAML document with at least one principal")
 	}
-	wanted := newWantedAccess()
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if err := addDeclaration(wanted, all, name); err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	return all, wanted, nil
+	return all, nil
 }
 
 func newWantedAccess() *spec.Access {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pulsemq/pulsemq/admin/mirror"
 	"github.com/pulsemq/pulsemq/admin/spec"
-	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // applyFlags are the same for diff and apply, so that a pipeline can preview exactly what it runs.
@@ -36,16 +37,8 @@ func (f *applyFlags) register(cmd *cobra.Command) {
 	flags.BoolVar(&f.enable, enableFlag, false, enableUsage)
 }
 
-// filePlan is the difference between a cluster and a file.
-type filePlan struct {
-	file   *clusterFile
-	target spec.Target
-	*spec.Plan
-	access accessPlan
-}
-
 func newDiff(s *session) *cobra.Command {
-	return s.withPlan(&cobra.Command{
+	return s.withClusterFile(&cobra.Command{
 		Use:     "diff",
 		Short:   "Show what apply would change, and exit with 3 if the cluster differs from the file",
 		Example: "  pulsectl diff -f cluster.yaml --prune",
@@ -53,10 +46,11 @@ func newDiff(s *session) *cobra.Command {
 }
 
 func newApply(s *session) *cobra.Command {
-	return s.withPlan(&cobra.Command{
+	return s.withClusterFile(&cobra.Command{
 		Use:   "apply",
 		Short: "Make topics, queues, schedules and permissions match a YAML file",
-		Long: `Checks the whole file, and then makes the changes that pulsectl diff shows. A setting
+		Long: `Makes the changes that pulsectl diff shows. All topics, group settings and permissions
+change together or not at all. Groups start and schedules change afterward. A setting
 that the file leaves out of a topic or group returns to its default.
 
 If a change would lose or reorder messages, nothing is changed without --` + allowLossFlag + `.
@@ -72,8 +66,8 @@ The file has no passwords. Give each new user one with pulsectl user rotate.`,
 	}, s.apply)
 }
 
-// withPlan completes a command that checks a file and compares it with the cluster.
-func (s *session) withPlan(cmd *cobra.Command, run func(context.Context, *filePlan, *applyFlags) error) *cobra.Command {
+// withClusterFile completes a command that reads a cluster file and compares it with the cluster.
+func (s *session) withClusterFile(cmd *cobra.Command, run func(context.Context, *filePlan) error) *cobra.Command {
 	var flags applyFlags
 	flags.register(cmd)
 	cmd.Args = noArgument
@@ -82,68 +76,35 @@ func (s *session) withPlan(cmd *cobra.Command, run func(context.Context, *filePl
 		if err != nil {
 			return err
 		}
-		client, review, err := s.connectForReview(cmd.Context())
-		if err != nil {
-			return err
-		}
-		defer client.Close()
-		plan, err := s.planFile(cmd.Context(), client.Admin(), review, file, &flags)
-		if err != nil {
-			return err
-		}
-		for _, note := range plan.Notes {
-			fmt.Fprintln(s.err, "note:", note)
-		}
-		s.warn(file, plan.warnings())
-		return run(cmd.Context(), plan, &flags)
+		return s.withPlan(cmd.Context(), file, &flags, run)
 	}
 	return cmd
 }
 
-func (s *session) planFile(ctx context.Context, a *pulsemq.Admin, r accessReview, file *clusterFile, flags *applyFlags) (_ *filePlan, err error) {
-	p := &filePlan{file: file, target: spec.Target{Admin: a, Timeout: s.timeout}, Plan: new(spec.Plan)}
-	switch {
-	case file.Access == nil:
-	case r.complete():
-		p.access = planFileAccess(file.Access, r.policy, &r.caller,
-			spec.AccessOptions{Prune: flags.prune, Ignore: file.Ignore.Principals, Enable: flags.enable})
-		p.access.requireSecure(r)
-	default:
-		p.access.declared(file.Access, func(string) bool { return true })
-		p.access.leave("access", "not compared, because "+r.lacksReview().Error())
-		p.access.refusals = append(p.access.refusals, accessProblem(lacksSecure(r.Access).Error()))
-	}
-	if file.Topics != nil || file.Queues != nil || file.Groups != nil {
-		o := spec.Options{Prune: flags.prune, Ignore: file.Ignore, Standby: flags.standby,
-			Mirrored: mirror.CopiesSetting, Selects: mirror.SelectsTopic, Caller: r.caller}
-		if p.Plan, err = p.target.Plan(ctx, file.Cluster, o); err != nil {
-			return nil, err
-		}
-	}
-	for _, c := range p.Changes {
-		if reason := cronAmbiguity(c.Cron); reason != "" {
-			p.Problems = append(p.Problems, spec.Problem{Path: c.Path(), Text: reason})
-		}
-	}
-	return p, s.reportProblems(file, append(p.Problems, p.access.problems...))
-}
-
-func (p *filePlan) warnings() []spec.Problem { return slices.Concat(p.Warnings, p.access.warnings) }
-
-func (s *session) diff(_ context.Context, p *filePlan, _ *applyFlags) error {
-	s.warn(p.file, slices.Concat(p.Denials, p.access.refusals))
-	changes := slices.Concat(p.Changes, describeAccessChanges(p.access.changes), p.Unresolved, p.access.unresolved)
-	if err := s.printPlanned(changes...); err != nil || len(changes) == 0 {
+func (s *session) diff(_ context.Context, p *filePlan) error {
+	s.warnOfRefusals(p)
+	changes := slices.Concat(p.Changes, p.Unresolved)
+	if err := s.printPlanned(p.file, changes...); err != nil || len(changes) == 0 {
 		return err
 	}
 	return errFindings
 }
 
-// apply changes access last, because that can end the caller's own permissions.
-func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) error {
-	refusals := slices.Concat(p.Denials, p.access.refusals)
+// warnOfRefusals says why apply would fail although the file is valid, or why that is unknown.
+func (s *session) warnOfRefusals(p *filePlan) {
+	s.warn(p.file, p.Denials)
+	if reason := cmp.Or(p.unjudged, p.TooLarge); reason != nil && len(p.Changes) > 0 {
+		s.warn(p.file, []spec.Problem{{Text: "the changes were not checked for errors, permissions or data loss: " + reason.Error()}})
+	}
+}
+
+func (s *session) apply(ctx context.Context, p *filePlan) error {
+	if p.unjudged != nil {
+		return p.unjudged
+	}
+	refusals := slices.Clone(p.Denials)
 	for _, c := range p.Changes {
-		if c.Loss != "" && !flags.allowLoss {
+		if c.Loss != "" && !p.flags.allowLoss {
 			text := fmt.Sprintf("%s %s can lose data: %s; to allow that, add --%s", c.Kind, c.Name, c.Loss, allowLossFlag)
 			refusals = append(refusals, spec.Problem{Path: c.Path(), Text: text})
 		}
@@ -151,21 +112,59 @@ func (s *session) apply(ctx context.Context, p *filePlan, flags *applyFlags) err
 	if err := s.reportProblems(p.file, refusals); err != nil {
 		return err
 	}
-	for _, c := range p.Changes {
-		if err := p.target.Apply(ctx, &c); err != nil {
-			return fmt.Errorf("%s: %s %s: %w; apply the file again to make the remaining changes",
+	if p.TooLarge != nil {
+		return s.createTopicsFirst(ctx, p)
+	}
+	undisturbed, err := p.target.Commit(ctx, p.Plan)
+	if err != nil {
+		return err
+	}
+	if err := s.printPlanned(p.file, p.Atomic()...); err != nil {
+		return err
+	}
+	s.noteNewUsers(p.Atomic())
+	if err := s.runLaterSteps(ctx, p); err != nil {
+		return err
+	}
+	unresolved := p.Unresolved
+	if !undisturbed {
+		unresolved = append(unresolved, p.newDifferences(ctx)...)
+	}
+	s.warnOfUnresolved(unresolved)
+	return s.reportWithheld(p.file.name, unresolved)
+}
+
+// createTopicsFirst shrinks a plan that is too large for one change. It returns spec.ErrStale if that has worked.
+func (s *session) createTopicsFirst(ctx context.Context, p *filePlan) error {
+	err := p.target.CreateTopicsFirst(ctx, p.Plan, func(created []spec.Change) error {
+		p.file.createdTopics = true
+		return s.printPlanned(p.file, created...)
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.file.name, err)
+	}
+	return spec.ErrStale
+}
+
+func (s *session) runLaterSteps(ctx context.Context, p *filePlan) error {
+	for _, c := range p.LaterSteps() {
+		if err := p.target.Run(ctx, &c); err != nil {
+			return fmt.Errorf("%s: %s %s: %w; the topics and permissions match the file, so apply it again to start the remaining groups and schedules",
 				p.file.position(p.file.lines.Of(c.Path()...)), c.Kind, printable(c.Name), err)
 		}
-		if err := s.printPlanned(c); err != nil {
+		if err := s.printPlanned(p.file, c); err != nil {
 			return err
 		}
 	}
-	unresolved := slices.Concat(p.Unresolved, p.access.unresolved)
-	s.warnOfUnresolved(unresolved)
-	if err := s.applyAccess(ctx, p.target.Admin, p.access.changes); err != nil {
-		return err
+	return nil
+}
+
+func (s *session) noteNewUsers(changes []spec.Change) {
+	for _, c := range changes {
+		if a := c.Access(); a != nil && a.Op == proto.AccessOpCreate && access.Kind(c.Name) == access.User {
+			fmt.Fprintf(s.err, "note: %s has no password yet; to set one, run pulsectl user rotate %s\n", c.Name, c.Name[len(access.User):])
+		}
 	}
-	return s.reportWithheld(p.file.name, unresolved)
 }
 
 // reportWithheld fails an apply that left a difference, or could not compare everything, so that a pipeline doesn't take it for done.
@@ -195,7 +194,14 @@ func subjectOf(c spec.Change) string {
 	return c.Kind + " " + c.Name
 }
 
-func (s *session) printPlanned(changes ...spec.Change) (err error) {
+func (s *session) printPlanned(f *clusterFile, changes ...spec.Change) (err error) {
+	if f.onlyAccess { // the access commands have their own JSON format
+		var all []proto.AccessChange
+		for _, c := range changes {
+			all = append(all, *c.Access())
+		}
+		return s.printChanges(all)
+	}
 	if s.output == outputJSON {
 		return printJSON(s, changes...)
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/admin/spec"
-	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -26,10 +24,8 @@ type accessPlan struct {
 	checked    map[access.ACL]bool // the ACLs that have matches_nothing, or whose mistake has been reported
 }
 
-func (p *accessPlan) requireSecure(r accessReview) {
-	if len(p.changes) > 0 && !r.Complete {
-		p.refusals = append(p.refusals, accessProblem(lacksSecure(r.Access).Error()))
-	}
+func lacksReview(principal string) string {
+	return principal + " lacks the secure permission on the cluster, or the read-only ACLs describe and describe_configs on it"
 }
 
 func accessProblem(text string, keys ...string) spec.Problem {
@@ -59,22 +55,35 @@ func (p *accessPlan) declared(all map[string]declaration, roleRemains func(role 
 	return wanted
 }
 
-func planFileAccess(all map[string]declaration, actual *access.Policy, caller *spec.Caller, o spec.AccessOptions) (p accessPlan) {
-	prunes := o.Prunes(actual)
-	wanted := p.declared(all, func(role string) bool { return actual.Entry(role) != nil && !prunes(role) })
-	if len(p.problems) > 0 {
+// planAccess compares a file's access section with the policy.
+func planAccess(f *clusterFile, r *spec.Reader, o spec.AccessOptions) (p accessPlan) {
+	if !r.SeesPolicy {
+		p.declared(f.Access, func(string) bool { return true })
+		p.leave("access", "not compared, because "+lacksReview(r.Name))
+		p.refusals = append(p.refusals, accessProblem(lacksSecure(r.Name).Error()))
 		return p
 	}
-	p.compare(all, wanted, actual, o)
-	if after := p.rehearse(actual, caller); after != nil {
-		p.checkAdministrator(actual, after, caller)
-		p.checkNewRestrictions(after)
-		for name, d := range all {
-			p.addProblem(cmp.Or(checkRoleLimits(d.Quota, roleLimitsFor(after, name)),
-				d.Quota.checkUnlimited(defaultsFor(after, name))), name, "quota")
-		}
+	prunes := o.Prunes(r.Policy)
+	wanted := p.declared(f.Access, func(role string) bool { return r.Policy.Entry(role) != nil && !prunes(role) })
+	if len(p.problems) == 0 {
+		p.compare(f.Access, wanted, r.Policy, o)
+		p.checkIntent(f, r.Policy)
 	}
 	return p
+}
+
+// checkIntent rejects changes that the broker would accept, but that can't be what the file's author wants.
+func (p *accessPlan) checkIntent(f *clusterFile, before *access.Policy) {
+	after, _ := before.Preview(&access.Alteration{Changes: p.changes}) // the broker reports the invalid changes
+	p.checkNewRestrictions(after)
+	for name, d := range f.Access {
+		p.addProblem(cmp.Or(checkRoleLimits(d.Quota, roleLimitsFor(after, name)),
+			d.Quota.checkUnlimited(defaultsFor(after, name))), name, "quota")
+	}
+	// The broker lets the admin socket remove the last administrator. Here, only access apply may do that.
+	if !f.onlyAccess && len(spec.Administrators(before)) > 0 && len(spec.Administrators(after)) == 0 {
+		p.addProblem(errors.New("the cluster would have no administrator: give roles: [admin] to a principal that is not disabled"))
+	}
 }
 
 const pruneWithACLs = "use --prune with a file that has an acls key, such as acls: []"
@@ -178,109 +187,4 @@ func (p *accessPlan) checkLists(all map[string]declaration, name string, roleRem
 		p.addProblem(err, name, "acls", strconv.Itoa(i+1))
 	}
 	p.addProblem(d.Quota.applyTo(new(proto.AccessQuota)), name, "quota")
-}
-
-// rehearse applies the changes to a copy of the policy, because the broker has no dry run for them.
-// It returns nil if a change is rejected.
-func (p *accessPlan) rehearse(actual *access.Policy, caller *spec.Caller) *access.Policy {
-	if len(p.changes) == 0 {
-		return actual
-	}
-	policy := afterFirstUser(actual)
-	mayContinue := func(p *access.Policy) bool {
-		e := p.Entry(caller.Name)
-		return p.Permissions(&caller.Identity).IsAdmin() && (e == nil && access.Kind(caller.Name) != access.User || e != nil && !e.Disabled)
-	}
-	for _, some := range pulsemq.SplitAccessChanges(p.changes) {
-		if mayContinue(actual) && !mayContinue(policy) {
-			p.refusals = append(p.refusals, accessProblem("the changes need several requests, and "+caller.Name+
-				" would lose the secure permission before the last one: apply the file as an administrator that it keeps"))
-		}
-		next, err := policy.Apply(&access.Alteration{Changes: some, SignIn: caller.SignIn})
-		if err == access.ErrLockout { // checkAdministrator says whether the file is to blame
-			p.refusals = append(p.refusals, accessProblem(err.Text))
-			next, err = policy.Apply(&access.Alteration{Changes: some})
-		}
-		if err != nil {
-			p.addProblem(err, rejectedPrincipal(policy, some))
-			return nil
-		}
-		policy = next
-	}
-	return policy
-}
-
-// checkAdministrator rejects a lockout before anything is changed. A caller on the admin socket can still set an
-// administrator's password afterward.
-func (p *accessPlan) checkAdministrator(before, after *access.Policy, caller *spec.Caller) {
-	methods := cmp.Or(caller.SignIn, access.AnySignIn)
-	switch {
-	case hasUsers(after) && !hasUsers(before) && !after.HasAdministrator(),
-		len(spec.Administrators(before)) > 0 && len(spec.Administrators(after)) == 0:
-		p.addProblem(errors.New("the cluster would have no administrator: give roles: [admin] to a principal that is not disabled"))
-	case caller.UsesAdminSocket() || !before.Manageable(methods) || after.Manageable(methods):
-	case after.Manageable(access.AnySignIn):
-		p.addProblem(errors.New("the last administrator would need a certificate or a token, which the broker doesn't accept: keep a user with a password, or set tls.client-ca-file or oidc.issuer"))
-	default:
-		p.addProblem(errors.New("the cluster would have no administrator who can sign in: keep the current one in the file until the new one has a password"))
-	}
-}
-
-func hasUsers(p *access.Policy) bool {
-	return slices.ContainsFunc(p.Entries(), func(e *access.Entry) bool { return access.Kind(e.Name) == access.User })
-}
-
-// afterFirstUser returns an equal policy that has had a user, so that its changes can be applied one at a time.
-func afterFirstUser(p *access.Policy) *access.Policy {
-	const name = access.User + "pulsectl-dry-run"
-	for _, changes := range [][]proto.AccessChange{
-		{{Op: proto.AccessOpCreate, Principal: name}, {Op: proto.AccessOpAssign, Principal: name, Role: access.RoleAdmin}},
-		{{Op: proto.AccessOpDelete, Principal: name}},
-	} {
-		next, err := p.Apply(&access.Alteration{Changes: changes})
-		if err != nil {
-			break
-		}
-		p = next
-	}
-	return p
-}
-
-// rejectedPrincipal returns the principal of the first change that a policy rejects.
-func rejectedPrincipal(p *access.Policy, changes []proto.AccessChange) string {
-	for i := range changes {
-		next, err := p.Apply(&access.Alteration{Changes: changes[i : i+1]})
-		if err != nil {
-			return changes[i].Principal
-		}
-		p = next
-	}
-	return ""
-}
-
-func describeAccessChanges(changes []proto.AccessChange) (described []spec.Change) {
-	for i := range changes {
-		name, text := describeAccessChange(&changes[i])
-		described = append(described, spec.Change{Kind: spec.KindPrincipal, Name: name, Text: text})
-	}
-	return described
-}
-
-func (s *session) applyAccess(ctx context.Context, a *pulsemq.Admin, changes []proto.AccessChange) error {
-	for _, some := range pulsemq.SplitAccessChanges(changes) {
-		request, cancel := context.WithTimeout(ctx, s.timeout)
-		err := a.AlterAccess(request, some...)
-		if cancel(); err != nil {
-			return fmt.Errorf("change access: %w; apply the file again to make the remaining changes", err)
-		}
-		if err := s.printPlanned(describeAccessChanges(some)...); err != nil {
-			return err
-		}
-	}
-	for _, c := range changes {
-		if name := c.Principal; c.Op == proto.AccessOpCreate && access.Kind(name) == access.User {
-			fmt.Fprintf(s.err, "note: %s has no password yet; to set one, run pulsectl user rotate %s\n", name, name[len(access.User):])
-		}
-	}
-	return nil
 }

@@ -22,6 +22,18 @@ type clusterFile struct {
 
 	name  string
 	lines yamlfile.Lines
+
+	onlyAccess    bool            // it stands for the file of access apply, and has no lines
+	printed       map[string]bool // the notes and warnings so far
+	createdTopics bool            // apply has created its new topics ahead of the other changes
+}
+
+// outcome says what a failed apply has changed.
+func (f *clusterFile) outcome() string {
+	if f.createdTopics {
+		return "only the new topics were created"
+	}
+	return "nothing was changed"
 }
 
 func (s *session) readClusterFile(name string) (*clusterFile, error) {
@@ -62,6 +74,9 @@ func (f *clusterFile) position(line int) string {
 func (s *session) reportProblems(f *clusterFile, problems []spec.Problem) error {
 	var errs []yamlfile.Error
 	for _, p := range problems {
+		if f.onlyAccess && len(p.Path) > 1 {
+			p.Text = strings.Join(p.Path[1:], ": ") + ": " + p.Text
+		}
 		errs = append(errs, yamlfile.Error{Line: f.lines.Of(p.Path...), Text: p.Text})
 	}
 	return s.reportErrors(f, errs)
@@ -69,12 +84,19 @@ func (s *session) reportProblems(f *clusterFile, problems []spec.Problem) error 
 
 // warn prints each distinct warning with its line.
 func (s *session) warn(f *clusterFile, warnings []spec.Problem) {
-	printed := map[string]bool{}
 	for _, w := range warnings {
-		if line := f.position(f.lines.Of(w.Path...)) + ": " + printable(w.Text); !printed[line] {
-			printed[line] = true
-			fmt.Fprintln(s.err, "warning:", line)
-		}
+		s.printOnce(f, "warning: "+f.position(f.lines.Of(w.Path...))+": "+printable(w.Text))
+	}
+}
+
+// printOnce prints a line about a file, unless an earlier entry or plan has caused the same line.
+func (s *session) printOnce(f *clusterFile, line string) {
+	if f.printed == nil {
+		f.printed = map[string]bool{}
+	}
+	if !f.printed[line] {
+		f.printed[line] = true
+		fmt.Fprintln(s.err, line)
 	}
 }
 
@@ -88,7 +110,7 @@ func (s *session) reportErrors(f *clusterFile, errs []yamlfile.Error) error {
 	for _, e := range errs {
 		fmt.Fprintf(s.err, "%s: %s\n", f.position(e.Line), printable(strings.ReplaceAll(e.Text, "pulsemq: ", "")))
 	}
-	return fmt.Errorf("%s has %s; nothing was changed", f.name, counted(len(errs), "problem"))
+	return fmt.Errorf("%s has %s; %s", f.name, counted(len(errs), "problem"), f.outcome())
 }
 
 func newExport(s *session) *cobra.Command {
@@ -101,24 +123,29 @@ fails unless you may see all of them.`,
 		Example: "  pulsectl export > cluster.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, r, err := s.connectForReview(cmd.Context())
+			client, err := s.connect(cmd.Context())
 			if err != nil {
 				return err
 			}
 			defer client.Close()
-			if r.Caller == access.Anonymous && !r.complete() && !r.policy.HasDenies() {
-				fmt.Fprintln(s.err, "note: the export has no access section, because this connection is not authenticated")
-			} else if !r.complete() {
-				return fmt.Errorf("the export would have no permissions, because %w", r.lacksReview())
-			}
-			if !r.caller.SeesEverything() {
-				return fmt.Errorf("the export would be incomplete, because %s may not see all topics and groups: give it the viewer role", r.Caller)
+			target := spec.Target{Admin: client.Admin(), Timeout: s.timeout}
+			r, err := target.Reader(cmd.Context())
+			if err != nil {
+				return err
 			}
 			var f clusterFile
-			if r.complete() {
-				f.Access = declareAll(r.policy)
+			switch {
+			case r.SeesPolicy:
+				f.Access = declareAll(r.Policy)
+			case r.Name == access.Anonymous && !r.Policy.HasDenies():
+				fmt.Fprintln(s.err, "note: the export has no access section, because this connection is not authenticated")
+			default:
+				return fmt.Errorf("the export would have no permissions, because %s", lacksReview(r.Name))
 			}
-			if f.Cluster, err = (spec.Target{Admin: client.Admin(), Timeout: s.timeout}).Export(cmd.Context()); err != nil {
+			if !r.SeesEverything() {
+				return fmt.Errorf("the export would be incomplete, because %s may not see all topics and groups: give it the viewer role", r.Name)
+			}
+			if f.Cluster, err = target.Export(cmd.Context()); err != nil {
 				return err
 			}
 			if s.output == outputJSON {

@@ -65,14 +65,14 @@ func (s *session) describeAccess(ctx context.Context) (reported *pulsemq.Access,
 func (s *session) wholePolicy(ctx context.Context) (*access.Policy, error) {
 	reported, p, err := s.describeAccess(ctx)
 	if err == nil && !reported.Complete {
-		err = lacksSecure(reported)
+		err = lacksSecure(reported.Caller)
 	}
 	return p, err
 }
 
-func lacksSecure(reported *pulsemq.Access) error {
+func lacksSecure(principal string) error {
 	return fmt.Errorf("%s does not have the secure permission on the cluster; authenticate as an administrator, or use --brokers unix:DATA/admin.sock",
-		reported.Caller)
+		principal)
 }
 
 // alterAccess makes changes and prints them.

@@ -35,7 +35,7 @@ func (s *session) audit(c *change, outcome string) {
 }
 
 func (s *session) auditAccess(changes accessChanges, outcome string) {
-	for i := range min(len(changes), access.ChangesMax) {
+	for i := range changes {
 		if name, valid := access.ChangedPrincipal(&changes[i]); valid {
 			s.conn.Audit(core.AuditPolicy, outcome, name, access.ChangeText(&changes[i]))
 		}

@@ -17,7 +17,8 @@ import (
 type change struct {
 	message string
 	attrs   []any
-	routine bool // a mirror makes it continually, so a success is logged only at the debug level
+	routine bool      // a mirror makes it continually, so a success is logged only at the debug level
+	parts   []*change // not nil for a batch, which is logged as its single requests
 }
 
 // topicText returns a topic's name for the log, or its ID if the name is unknown.
@@ -74,7 +75,15 @@ func (s *session) logChange(id uint64, err *proto.Error) {
 	if delete(s.changes, id); len(s.changes) == 0 {
 		s.conn.EndAccessChange()
 	}
+	s.logOutcome(c, err)
+}
+
+func (s *session) logOutcome(c *change, err *proto.Error) {
 	switch {
+	case c.parts != nil:
+		for _, part := range c.parts {
+			s.logOutcome(part, err)
+		}
 	case err == nil:
 		s.logDone(c)
 	case err.Code == proto.CodeTimedOut:

@@ -30,7 +30,7 @@ func (s *session) handle(p []byte) {
 		e = s.lease(h.RequestID, p)
 	case proto.CommandSettle:
 		e = s.settleLeases(h.RequestID, p)
-	case proto.CommandAlterAccess, proto.CommandImportJobs, proto.CommandDescribeBroker, proto.CommandCloseConnection,
+	case proto.CommandApplyChanges, proto.CommandAlterAccess, proto.CommandImportJobs, proto.CommandDescribeBroker, proto.CommandCloseConnection,
 		proto.CommandAcknowledgeAlert, proto.CommandCancelScheduled, proto.CommandDescribeScheduled,
 		proto.CommandAlterSchedule, proto.CommandExportScheduled, proto.CommandImportScheduled:
 		e = s.decodeAndHandle(h.RequestID, h.Command, bytes.Clone(p)) // another thread may use their byte slices
@@ -62,6 +62,8 @@ func (s *session) dispatch(id uint64, m proto.Message) *proto.Error {
 	switch m := m.(type) {
 	case *proto.AlterAccessRequest:
 		return s.alterAccess(id, m)
+	case *proto.ApplyChangesRequest:
+		return s.applyChanges(id, m)
 	case *proto.DescribeAccessRequest:
 		return s.describeAccess(id, m)
 	case *proto.MetadataRequest:

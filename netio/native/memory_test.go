@@ -55,6 +55,7 @@ var worstCases = []proto.Message{
 	&proto.DescribeQueueRequest{Group: "g"},
 	&proto.DescribeQueueConfigRequest{},
 	&proto.AlterQueueRequest{Group: "g"},
+	&proto.ApplyChangesRequest{},
 	&proto.FenceGroupRequest{Group: "g"},
 	&proto.DeleteGroupRequest{Group: "g"},
 	&proto.DeleteOffsetsRequest{Group: "g"},

@@ -114,9 +114,10 @@ func (s scope) hides(id core.TopicID) bool {
 
 // allowChange authorizes CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC and ALTER_QUEUE.
 func (s *session) allowChange(m proto.Message) (e *proto.Error) {
+	topics := scope{s.reactor, s.conn, needOf(m.Command()).Topic}
 	switch m := m.(type) {
 	case *proto.CreateTopicRequest:
-		if e = s.scope().allow(m.Name, core.TopicID{}); e == nil {
+		if e = topics.allow(m.Name, core.TopicID{}); e == nil {
 			e = s.conn.AllowSettings(m.Name, m.Configs)
 		}
 	case *proto.AlterTopicRequest:
@@ -126,7 +127,7 @@ func (s *session) allowChange(m proto.Message) (e *proto.Error) {
 			e = s.conn.AllowQueueSettings(m)
 		}
 	case *proto.DeleteTopicRequest:
-		e = s.scope().allow(m.Name, m.TopicID)
+		e = topics.allow(m.Name, m.TopicID)
 	}
 	return e
 }

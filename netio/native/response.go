@@ -36,7 +36,7 @@ func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 			Body: s.transactionResponse(a.ID, result)}
 	}
 	waiting := s.endPending(a.ID)
-	s.logChange(a.ID, a.Err)
+	s.logChange(a.ID, failureOf(a))
 	if a.Err != nil || a.Kind == mail.ResponseError {
 		delete(s.listing, a.ID)
 		if _, rejected := s.rejected[a.ID]; rejected { // already rejected by the shutdown

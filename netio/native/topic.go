@@ -14,22 +14,37 @@ func (s *session) admin(id uint64, m proto.Message) *proto.Error {
 	var (
 		timeoutMs uint32
 		dryRun    bool
-		c         *change
 	)
 	switch m := m.(type) {
 	case *proto.CreateTopicRequest:
 		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
-		c = &change{message: "a topic was created", attrs: topicAttrs(m.Name, m.Partitions, m.Configs, nil)}
 	case *proto.AlterTopicRequest:
 		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
+	case *proto.AlterQueueRequest:
+		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
+	case *proto.AlterClusterRequest:
+		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
+	case *proto.DeleteTopicRequest:
+		timeoutMs = m.TimeoutMs
+	}
+	if dryRun {
+		return s.forwardAdmin(id, m, timeoutMs, nil)
+	}
+	return s.forwardAdmin(id, m, timeoutMs, s.changeOf(m))
+}
+
+// changeOf returns the log entry of a metadata command, or nil if it has none.
+func (s *session) changeOf(m proto.Message) (c *change) {
+	switch m := m.(type) {
+	case *proto.CreateTopicRequest:
+		c = &change{message: "a topic was created", attrs: topicAttrs(m.Name, m.Partitions, m.Configs, nil)}
+	case *proto.AlterTopicRequest:
 		c = &change{message: "a topic was altered", routine: renewsMirror(m),
 			attrs: topicAttrs(s.topicText(m.Name, m.TopicID), m.Partitions, m.Set, m.Unset)}
 	case *proto.AlterQueueRequest:
-		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
 		c = &change{message: "a queue group's settings were changed",
 			attrs: appendSettings([]any{"group", m.Group}, m.Set, m.Unset)}
 	case *proto.AlterClusterRequest:
-		timeoutMs, dryRun = m.TimeoutMs, m.ValidateOnly
 		c = &change{message: "the cluster was altered", attrs: []any{"action", m.Action.String(),
 			"node", m.NodeID, "topic", m.Topic, "partition", m.Partition,
 			"replicas", m.Replicas[:min(len(m.Replicas), core.ReplicasMax)], "factor", m.Factor,
@@ -38,13 +53,9 @@ func (s *session) admin(id uint64, m proto.Message) *proto.Error {
 			c.attrs = append(c.attrs, "racks", m.LeaderRacks[:min(len(m.LeaderRacks), core.RackListBytesMax)])
 		}
 	case *proto.DeleteTopicRequest:
-		timeoutMs = m.TimeoutMs
 		c = &change{message: "a topic was deleted", attrs: []any{"topic", s.topicText(m.Name, m.TopicID)}}
 	}
-	if dryRun {
-		c = nil
-	}
-	return s.forwardAdmin(id, m, timeoutMs, c)
+	return c
 }
 
 // deleteRecords passes DELETE_RECORDS to the owner of the partition.

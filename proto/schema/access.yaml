@@ -52,6 +52,7 @@ access:
   - {command: DESCRIBE_TRANSACTIONS, login: true, doc: 'Shows only the transactional IDs that the caller may `see`.'}
   - {command: ABORT_TRANSACTION, login: true, doc: 'It needs `manage` on the transactional ID.'}
   - {command: ALTER_ACCESS, cluster: secure}
+  - {command: APPLY_CHANGES, login: true, doc: 'Each item needs the permissions of the single request that it stands for.'}
   - {command: DESCRIBE_ACCESS, login: true, doc: 'Listing principals other than the caller''s own needs `secure`, or for_review with Describe and DescribeConfigs ACLs on the cluster.'}
   - {command: DESCRIBE_BROKER, cluster: operate}
   - {command: CLOSE_CONNECTION, cluster: manage}

@@ -13,7 +13,7 @@ brokers:
   - {broker: every coordinator (merge the responses), commands: [LIST_GROUPS]}
   - {broker: any broker (partitions that it does not lead get NOT_LEADER), commands: [DESCRIBE_TOPIC, VERIFY_TOPIC]}
   - {broker: every broker (merge the responses), commands: [DESCRIBE_REMOTE, ALTER_REMOTE]}
-  - {broker: any broker, commands: [METADATA, ALTER_ACCESS, DESCRIBE_ACCESS, INIT_PRODUCER, CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC, ALTER_QUEUE, DESCRIBE_QUEUE_CONFIG]}
+  - {broker: any broker, commands: [METADATA, ALTER_ACCESS, DESCRIBE_ACCESS, APPLY_CHANGES, INIT_PRODUCER, CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC, ALTER_QUEUE, DESCRIBE_QUEUE_CONFIG]}
   - {broker: any broker (each has its own view of the cluster), commands: [DESCRIBE_CLUSTER, DESCRIBE_REPLICAS, ALTER_CLUSTER]}
   - {broker: the leader of the schedule topic's partition, commands: [CANCEL_SCHEDULED, DESCRIBE_SCHEDULED, ALTER_SCHEDULE]}
   - {broker: the broker on that connection, commands: [HELLO, AUTH, PING, CREDIT]}

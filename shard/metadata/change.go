@@ -96,8 +96,8 @@ func (c *change) apply() {
 }
 
 // sendDeletion lists the orders that delete a topic's partitions, its schedule topic and its archive.
-func (c *change) sendDeletion() {
-	for _, topic := range []*core.Topic{c.outcome.Topic, c.outcome.ScheduleTopic, c.outcome.ArchiveTopic} {
+func (c *change) sendDeletion(effect *cluster.Change) {
+	for _, topic := range []*core.Topic{effect.Topic, effect.ScheduleTopic, effect.ArchiveTopic} {
 		if topic != nil {
 			c.unsent = append(c.unsent, commandRange{mail.MessageDeletePartition, topic, 0, len(topic.Partitions)})
 		}
@@ -150,6 +150,9 @@ func (c *change) respond(err *proto.Error) {
 		s.shard.Reject(&c.request, err)
 	default:
 		c.responded = true
+		if batch, ok := c.response.(*proto.ApplyChangesResponse); ok {
+			batch.MetadataEpoch = s.state.Epoch()
+		}
 		s.shard.Reply(&c.request, c.response)
 	}
 }

@@ -16,6 +16,7 @@
 // change is sent to the shards at a time, so every shard sees the changes in log order.
 //
 // Before a change that can lose or reorder messages is proposed, the affected partitions count its harm (harm.go).
+// APPLY_CHANGES plans several requests on a copy of the state, and proposes them as one command (batch.go).
 //
 // # Deciding a command
 //

@@ -19,6 +19,7 @@ type filterCheck struct {
 	group    string
 	requests []mail.Request // the one that is being checked, and the group's later ones
 	fanout   *port.Fanout
+	done     func(*proto.Error) // gets the verdict on the first request
 }
 
 // admitQueueChange admits a group's requests in order, after a check if they change its filter.
@@ -29,17 +30,33 @@ func (s *Service) admitQueueChange(r *mail.Request, body *proto.AlterQueueReques
 		s.decider.admit(*r)
 	case i >= 0 && len(s.filterChecks[i].requests) < changesMax:
 		s.filterChecks[i].requests = append(s.filterChecks[i].requests, *r)
-	case i >= 0, len(s.filterChecks) == changesMax, !s.shard.CanSendRPC():
+	case i >= 0, !s.canCheckFilter():
 		s.shard.Reject(r, errOverloaded)
 	default:
-		c := &filterCheck{service: s, group: body.Group, requests: []mail.Request{*r}}
-		s.filterChecks = append(s.filterChecks, c)
-		c.fanout = s.shard.NewFanout(c.onVerdict)
-		for _, to := range s.shard.Addresses(s.state.View()) {
-			c.fanout.Send(&mail.Message{Kind: mail.MessageCheckFilter, To: to, Group: c.group, Body: []byte(filter)})
-		}
-		c.fanout.Await(filterCheckTimeout, func(bool) { c.finish(nil) }) // even if verdicts are missing
+		request := *r
+		s.checkFilter(r, body.Group, filter, func(err *proto.Error) {
+			if err != nil {
+				s.shard.Reject(&request, err)
+			} else {
+				s.decider.admit(request)
+			}
+		})
 	}
+}
+
+func (s *Service) canCheckFilter() bool {
+	return len(s.filterChecks) < changesMax && s.shard.CanSendRPC()
+}
+
+// checkFilter starts a check, which canCheckFilter must allow.
+func (s *Service) checkFilter(r *mail.Request, group, filter string, done func(*proto.Error)) {
+	c := &filterCheck{service: s, group: group, requests: []mail.Request{*r}, done: done}
+	s.filterChecks = append(s.filterChecks, c)
+	c.fanout = s.shard.NewFanout(c.onVerdict)
+	for _, to := range s.shard.Addresses(s.state.View()) {
+		c.fanout.Send(&mail.Message{Kind: mail.MessageCheckFilter, To: to, Group: group, Body: []byte(filter)})
+	}
+	c.fanout.Await(filterCheckTimeout, func(bool) { c.finish(nil) }) // even if verdicts are missing
 }
 
 // filterToCheck returns the filter with which a valid request replaces another one and keeps its backlog, or "".
@@ -71,11 +88,7 @@ func (c *filterCheck) finish(err *proto.Error) {
 	s := c.service
 	c.fanout.Cancel()
 	s.filterChecks = slices.DeleteFunc(s.filterChecks, func(other *filterCheck) bool { return other == c })
-	if err != nil {
-		s.shard.Reject(&c.requests[0], err)
-	} else {
-		s.decider.admit(c.requests[0])
-	}
+	c.done(err)
 	for i := 1; i < len(c.requests); i++ {
 		s.Receive(&c.requests[i])
 	}

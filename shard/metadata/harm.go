@@ -102,19 +102,28 @@ func (s *Service) countHarm(r *mail.Request, c riskyChange, preview bool,
 	if !c.hasRisks() {
 		return respond(&request, "")
 	}
+	return s.startCount(&request, c, preview, s.countDeadline(c.timeoutMs), respond)
+}
+
+// countDeadline gives counting half of a request's time, so that the client sees the refusal and not a timeout.
+func (s *Service) countDeadline(timeoutMs uint32) int64 {
+	timeout := cmp.Or(time.Duration(timeoutMs)*time.Millisecond, s.shard.Options.RequestTimeout)
+	return s.shard.Now + int64(min(timeout/2, harmCountTimeMax))
+}
+
+// startCount is countHarm for a change that has risks. It keeps the request until it responds.
+func (s *Service) startCount(request *mail.Request, c riskyChange, preview bool, deadline int64,
+	respond func(r *mail.Request, harm string) *proto.Error) *proto.Error {
 	if s.runningCounts(preview) >= changesMax {
 		return errOverloaded
 	}
-	// The count gets half of the request's time, so that the client sees the refusal and not a timeout.
-	timeout := cmp.Or(time.Duration(c.timeoutMs)*time.Millisecond, s.shard.Options.RequestTimeout)
-	count := &harmCount{service: s, change: c, preview: preview,
-		deadline: s.shard.Now + int64(min(timeout/2, harmCountTimeMax))}
+	count := &harmCount{service: s, change: c, preview: preview, deadline: deadline}
 	count.done = func(harm string, err *proto.Error) {
 		if err == nil {
-			err = respond(&request, harm)
+			err = respond(request, harm)
 		}
 		if err != nil {
-			s.shard.Reject(&request, err)
+			s.shard.Reject(request, err)
 		}
 	}
 	count.start()

@@ -3,33 +3,47 @@ package metadata
 import (
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// localGuard is a single broker's version of cluster.Guard, for changes of topics. It lets a client read a
-// setting and write it back without undoing another client's change. It isn't stored, because no request
-// outlasts a restart.
-//
-// Each slot has the metadata epoch of the last change of a topic whose ID ends in the slot's index. A collision
-// only makes a client retry.
-type localGuard [256]uint64
+// localGuard is a single broker's version of cluster.Guard. It lets a client read the state and change it without
+// undoing another client's change. It records every admin request, but checks only changes of topics and batches.
+// It isn't stored, because no request outlasts a restart. A collision only makes a client retry.
+type localGuard struct {
+	slots   [256]uint64 // the metadata epoch of the last change of each slot's subjects
+	startup uint64      // the epoch at startup; a batch can be based on an earlier one
+}
 
-// admit returns an error if a change is based on an epoch before its topic's last change. Otherwise, it records
-// that the change takes effect at the given epoch.
-func (g *localGuard) admit(c *change, epoch uint64) *proto.Error {
-	command, isAlter := c.command.(*cluster.TopicAlter)
-	request, isRequest := c.request.Body.(*proto.AlterTopicRequest)
-	if !isAlter || !isRequest {
+// check returns an error if a request is based on an epoch before the last change of one of its subjects. newest is
+// the epoch of the last change that was proposed.
+func (g *localGuard) check(request any, subjects *cluster.Guard, newest uint64) *proto.Error {
+	var last uint64
+	switch request.(type) {
+	case *proto.AlterTopicRequest:
+	case *mail.Batch:
+		last = g.startup
+	default:
 		return nil
 	}
-	slot := &g[command.Topic[len(command.Topic)-1]]
-	last := min(*slot, epoch-1) // that change may have failed before it got its epoch
-	if seen := request.MetadataEpoch; seen != 0 && seen < last {
+	for _, slot := range subjects.Slots {
+		last = max(last, min(g.slots[slot], newest)) // that change may have failed before it got its epoch
+	}
+	if seen := subjects.Seen; seen != 0 && seen < last {
 		err := proto.CodeStaleEpoch.Errorf(
 			"the change is based on metadata epoch %d, but another change took effect at epoch %d; nothing was changed, so check the current state and try again",
 			seen, last)
 		err.Limit = last
 		return err
 	}
-	*slot = epoch
 	return nil
+}
+
+// record notes that a request takes effect at an epoch. subjects may be nil.
+func (g *localGuard) record(subjects *cluster.Guard, epoch uint64) {
+	if subjects == nil {
+		return
+	}
+	for _, slot := range subjects.Slots {
+		g.slots[slot] = epoch
+	}
 }

@@ -3,6 +3,7 @@ package metadata
 import (
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
@@ -23,8 +24,7 @@ func (l localLog) admit(r mail.Request) { l.service.handle(&r) }
 
 func (l localLog) propose(c *change) *proto.Error {
 	core.Assert(len(c.followUps) == 0, "only a cluster has operations of several commands")
-	// Every command raises the epoch by one when it is applied.
-	if err := l.guard.admit(c, l.service.state.Epoch()+uint64(l.service.queued.Len())+1); err != nil {
+	if err := l.checkGuard(c.request.Body); err != nil {
 		return err
 	}
 	next, err := l.service.append(cluster.AppendCommand(nil, c.command), allowedOnFullDisk(c.command))
@@ -33,7 +33,17 @@ func (l localLog) propose(c *change) *proto.Error {
 	}
 	c.next = next
 	l.service.queued.Push(c)
+	l.guard.record(l.service.state.SubjectsOf(c.request.Body), l.newestEpoch())
 	return nil
+}
+
+func (l localLog) checkGuard(request any) *proto.Error {
+	return l.guard.check(request, l.service.state.SubjectsOf(request), l.newestEpoch())
+}
+
+// newestEpoch returns the epoch after the queued commands. Each raises the epoch by one when it is applied.
+func (l localLog) newestEpoch() uint64 {
+	return l.service.state.Epoch() + uint64(l.service.queued.Len())
 }
 
 // allowedOnFullDisk reports whether a command is accepted while the disk is full. Deleting a topic or
@@ -43,6 +53,8 @@ func (l localLog) propose(c *change) *proto.Error {
 // none of that before it has migrated.
 func allowedOnFullDisk(command cluster.Command) bool {
 	switch command := command.(type) {
+	case *cluster.Batch:
+		return !slices.ContainsFunc(command.Commands, func(c cluster.Command) bool { return !allowedOnFullDisk(c) })
 	case *cluster.TopicCreate:
 		return core.IsCoordinatorTopic(command.Name)
 	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter, *cluster.QueueAlter,
@@ -67,16 +79,18 @@ func (l localLog) apply(c *change) bool {
 	for _, topic := range c.outcome.Tiered {
 		c.unsent = append(c.unsent, commandRange{mail.MessageConfigurePartition, topic, 0, len(topic.Partitions)})
 	}
-	switch topic, before := c.outcome.Topic, c.outcome.PartitionsBefore; {
-	case topic == nil:
-	case c.outcome.Deleted:
-		c.sendDeletion()
-	case c.outcome.Configured:
-		c.unsent = append(c.unsent, commandRange{mail.MessageConfigurePartition, topic, 0, before})
-		fallthrough
-	default:
-		c.unsent = append(c.unsent,
-			commandRange{mail.MessageCreatePartition, topic, before, len(topic.Partitions)})
+	for _, effect := range c.outcome.ByTopic() {
+		switch topic, before := effect.Topic, effect.PartitionsBefore; {
+		case topic == nil:
+		case effect.Deleted:
+			c.sendDeletion(&effect)
+		case effect.Configured:
+			c.unsent = append(c.unsent, commandRange{mail.MessageConfigurePartition, topic, 0, before})
+			fallthrough
+		default:
+			c.unsent = append(c.unsent,
+				commandRange{mail.MessageCreatePartition, topic, before, len(topic.Partitions)})
+		}
 	}
 	return true
 }
@@ -108,6 +122,7 @@ func (l localLog) pending() iter.Seq[*change] {
 // which never needs a downgrade.
 func (l localLog) boot() error {
 	s := l.service
+	l.guard.startup = s.state.Epoch()
 	if s.Migrating() {
 		return l.proposeRaise()
 	}

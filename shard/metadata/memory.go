@@ -63,6 +63,10 @@ func (s *Service) addMemory(to map[core.NodeID]int, command cluster.Command) {
 	var bytes, partitions int
 	var placement cluster.Placement
 	switch c := command.(type) {
+	case *cluster.Batch:
+		for _, command := range c.Commands {
+			s.addMemory(to, command)
+		}
 	case *cluster.TopicCreate:
 		bytes, partitions, placement = topicBytes, int(c.Partitions), c.Placement
 	case *cluster.TopicAlter:

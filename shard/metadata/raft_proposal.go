@@ -48,6 +48,10 @@ func (rn *raftNode) propose(c *change) *proto.Error {
 	return nil
 }
 
+func (rn *raftNode) checkGuard(request any) *proto.Error {
+	return rn.service.state.CheckGuard(rn.service.state.GuardOf(request))
+}
+
 func (rn *raftNode) pending() iter.Seq[*change] {
 	var changes []*change
 	for _, token := range slices.Sorted(maps.Keys(rn.proposed)) {
@@ -226,13 +230,15 @@ func (rn *raftNode) committed(c *change) bool { return c.index <= rn.appliedInde
 
 // apply never rejects a change, because Apply has already applied its command to the state.
 func (rn *raftNode) apply(c *change) bool {
-	switch topic := c.outcome.Topic; {
-	case topic == nil:
-	case c.outcome.Deleted:
-		c.sendDeletion()
-	default:
-		for i := range topic.Partitions {
-			c.outcome.Partitions = append(c.outcome.Partitions, topic.Partitions[i].ID)
+	for _, effect := range c.outcome.ByTopic() {
+		switch topic := effect.Topic; {
+		case topic == nil:
+		case effect.Deleted:
+			c.sendDeletion(&effect)
+		default:
+			for i := range topic.Partitions {
+				c.outcome.Partitions = append(c.outcome.Partitions, topic.Partitions[i].ID)
+			}
 		}
 	}
 	for _, topic := range c.outcome.Tiered {

@@ -61,6 +61,8 @@ func (s *Service) handle(r *mail.Request) {
 		err = s.remote.alterRemote(r, body)
 	case *access.Alteration:
 		err = s.alterAccess(r, body)
+	case *mail.Batch:
+		err = s.startBatch(r, body)
 	case *proto.InitProducerRequest:
 		err = s.initProducer(r)
 	case *proto.MetadataRequest:
@@ -82,11 +84,7 @@ func (s *Service) handle(r *mail.Request) {
 }
 
 func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest, rules cluster.Rules) *proto.Error {
-	for c := range s.decider.pending() {
-		if other, ok := c.command.(*cluster.TopicCreate); ok && other.Placement != nil && s.state.View().TopicByName(other.Name) == nil {
-			rules.Proposed = append(rules.Proposed, other.Placement)
-		}
-	}
+	rules.Proposed = s.proposedPlacements()
 	command, err := s.state.PlanCreate(body, s.shard.Ports.TopicIDs(), rules)
 	if err == nil {
 		err = s.checkGrowth(command, command.Name, command.Partitions)
@@ -106,9 +104,30 @@ func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest, rules 
 	return s.submitOrValidate(newChange(s, r, command, response, body.TimeoutMs), body.ValidateOnly)
 }
 
+// proposedPlacements returns the placements of the new topics that this node has proposed but not applied yet.
+func (s *Service) proposedPlacements() (placements []cluster.Placement) {
+	for command := range s.pendingCommands {
+		if c, ok := command.(*cluster.TopicCreate); ok && c.Placement != nil && s.state.View().TopicByName(c.Name) == nil {
+			placements = append(placements, c.Placement)
+		}
+	}
+	return placements
+}
+
+// pendingCommands yields the commands of the pending changes, and those in their batches.
+func (s *Service) pendingCommands(yield func(cluster.Command) bool) {
+	for c := range s.decider.pending() {
+		for _, command := range cluster.Unbatched(c.command) {
+			if !yield(command) {
+				return
+			}
+		}
+	}
+}
+
 // checkGrowth rejects a command that gives a topic more partitions than the quota or the memory allows.
 func (s *Service) checkGrowth(command cluster.Command, topic string, partitions uint32) *proto.Error {
-	if err := s.checkTopicQuota(topic, partitions); err != nil {
+	if err := s.usageOf(s.quota).check(topic, partitions); err != nil {
 		return err
 	}
 	return s.checkMemory(command)

@@ -48,7 +48,7 @@ type Service struct {
 
 	recordRetentionAt int64          // when a single broker may next call recordRetention
 	archiveBusyUntil  int64          // when the change of an archive topic times out; 0 if there is none
-	filterChecks      []*filterCheck // at most changesMax, and one for each group
+	filterChecks      []*filterCheck // at most changesMax
 	harmCounts        []*harmCount   // at most changesMax for changes, and as many for previews
 
 	// replayed collects the Raft records while Open replays the log. A single broker reads them too,

@@ -7,14 +7,19 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// checkTopicQuota rejects giving a topic the specified number of partitions if that exceeds the
-// current request's quota. A change that adds nothing is always allowed.
-func (s *Service) checkTopicQuota(name string, partitions uint32) *proto.Error {
-	quota := s.quota
+// topicUsage is what counts toward a principal's quota. Its zero value allows everything.
+type topicUsage struct {
+	quota      *mail.Quota
+	partitions map[string]int // of each topic in the quota's scope
+}
+
+// check rejects giving a topic the specified number of partitions if that exceeds the quota. A change
+// that adds nothing is always allowed.
+func (u topicUsage) check(name string, partitions uint32) *proto.Error {
+	quota, usage := u.quota, u.partitions
 	if quota == nil || core.TopicReserved(name) {
 		return nil
 	}
-	usage := s.topicUsage(&quota.TopicScope)
 	before, exists := usage[name]
 	total := int(partitions) - before
 	for _, count := range usage {
@@ -33,26 +38,31 @@ func (s *Service) checkTopicQuota(name string, partitions uint32) *proto.Error {
 	return nil
 }
 
-// topicUsage returns the number of partitions of each topic in a scope. It includes the changes
-// that this node has accepted but not applied yet.
-func (s *Service) topicUsage(scope *mail.Scope) map[string]int {
-	view, usage := s.state.View(), map[string]int{}
-	count := func(name string, partitions int) {
-		if !core.TopicReserved(name) && scope.Contains(name) {
-			usage[name] = max(usage[name], partitions)
-		}
+// count records that a topic has at least a number of partitions.
+func (u topicUsage) count(name string, partitions int) {
+	if u.quota != nil && !core.TopicReserved(name) && u.quota.TopicScope.Contains(name) {
+		u.partitions[name] = max(u.partitions[name], partitions)
 	}
+}
+
+// usageOf returns the usage of a quota, which may be nil. It includes the changes that this node has
+// accepted but not applied yet.
+func (s *Service) usageOf(quota *mail.Quota) topicUsage {
+	if quota == nil {
+		return topicUsage{}
+	}
+	view, usage := s.state.View(), topicUsage{quota, map[string]int{}}
 	view.TopicsAfter("", func(t *core.Topic) bool {
-		count(t.Name, len(t.Partitions))
+		usage.count(t.Name, len(t.Partitions))
 		return true
 	})
-	for c := range s.decider.pending() {
-		switch command := c.command.(type) {
+	for command := range s.pendingCommands {
+		switch command := command.(type) {
 		case *cluster.TopicCreate:
-			count(command.Name, int(command.Partitions))
+			usage.count(command.Name, int(command.Partitions))
 		case *cluster.TopicAlter:
 			if t := view.TopicByID(command.Topic); t != nil {
-				count(t.Name, int(command.Partitions))
+				usage.count(t.Name, int(command.Partitions))
 			}
 		}
 	}

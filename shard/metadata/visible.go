@@ -1,6 +1,9 @@
 package metadata
 
 import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -10,12 +13,13 @@ import (
 
 // onceVisible calls respond when the published view has a topic that the state has.
 func (s *Service) onceVisible(topic string, respond func()) {
+	concerns := func(c cluster.Change) bool { return c.Topic != nil && c.Topic.Name == topic }
 	for i := -1; i < s.queued.Len(); i++ {
 		c := s.current
 		if i >= 0 {
 			c = *s.queued.At(i)
 		}
-		if c != nil && c.outcome.Topic != nil && c.outcome.Topic.Name == topic && len(c.duplicates) < changesMax {
+		if c != nil && slices.ContainsFunc(c.outcome.ByTopic(), concerns) && len(c.duplicates) < changesMax {
 			c.duplicates = append(c.duplicates, respond)
 			return
 		}

@@ -26,7 +26,7 @@ var exemptions = map[string]string{
 		DescribeTransactions DescribeProducers`,
 	"An operator sends it by hand. It is not part of a client's life or of a scrape.": `DELETE_RECORDS VERIFY_TOPIC FENCE_GROUP
 		DELETE_GROUP DELETE_OFFSETS ALTER_QUEUE ABORT_TRANSACTION DeleteRecords AlterConfigs DeleteGroups OffsetDelete
-		DescribeShareGroupOffsets AlterShareGroupOffsets DeleteShareGroupOffsets BALANCE_SHARDS`,
+		DescribeShareGroupOffsets AlterShareGroupOffsets DeleteShareGroupOffsets BALANCE_SHARDS APPLY_CHANGES`,
 }
 
 // servedRequests returns the names of the request types of both protocols.

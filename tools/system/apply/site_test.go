@@ -45,7 +45,7 @@ func startSite(t *testing.T, issuer *logintest.Issuer) *site {
 	return s
 }
 
-func (s *site) socket() string { return "unix:" + filepath.Join(s.Data, "admin.sock") }
+func (s *site) socket() string { return adminSocket(s.Node) }
 
 func (s *site) stop() {
 	check(s.client.Close())

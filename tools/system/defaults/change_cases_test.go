@@ -35,7 +35,8 @@ var (
 
 var topicChanges = []change{
 	{done: topicExists, calls: []call{
-		`pulsectl topic create $new`, `apply {"topics": {"$new": {}}}`, `POST /topics {"name": "$new"}`, `Admin.CreateTopic {"Name": "$new"}`}},
+		`pulsectl topic create $new`, `apply {"topics": {"$new": {}}}`, `POST /topics {"name": "$new"}`, `Admin.CreateTopic {"Name": "$new"}`,
+		`Admin.ApplyChanges {"Items": [{"Op": 0, "Name": "$new"}]}`}},
 	{deletes: everything, done: effect{`Admin.DescribeTopic "$jobs"`, "UNKNOWN_TOPIC"}, calls: []call{
 		`pulsectl topic delete $jobs`, `DELETE /topics/$jobs?execute=true`, `Admin.DeleteTopic "$jobs"`, `Admin.DeleteTopicID $jobsID`}},
 	{deletes: []string{finished}, done: effect{`Admin.DescribeTopic "$log"`, `"LogStartOffset":1`}, calls: []call{

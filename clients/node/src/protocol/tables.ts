@@ -7,6 +7,7 @@ import { readAlterQueueRequest, readAlterQueueResponse, writeAlterQueueRequest, 
 import { readAlterRemoteRequest, readAlterRemoteResponse, writeAlterRemoteRequest, writeAlterRemoteResponse } from './alter-remote.js';
 import { readAlterScheduleRequest, readAlterScheduleResponse, writeAlterScheduleRequest, writeAlterScheduleResponse } from './alter-schedule.js';
 import { readAlterTopicRequest, readAlterTopicResponse, writeAlterTopicRequest, writeAlterTopicResponse } from './alter-topic.js';
+import { readApplyChangesRequest, readApplyChangesResponse, writeApplyChangesRequest, writeApplyChangesResponse } from './apply-changes.js';
 import { readAuthRequest, readAuthResponse, writeAuthRequest, writeAuthResponse } from './auth.js';
 import { readBalanceShardsRequest, readBalanceShardsResponse, writeBalanceShardsRequest, writeBalanceShardsResponse } from './balance-shards.js';
 import { readCancelScheduledRequest, readCancelScheduledResponse, writeCancelScheduledRequest, writeCancelScheduledResponse } from './cancel-scheduled.js';
@@ -103,6 +104,7 @@ export const commands = {
   MARK_DEAD_LETTERS: { number: 51, versionMin: 1, versionMax: 1, served: true },
   ALTER_ACCESS: { number: 60, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_ACCESS: { number: 61, versionMin: 1, versionMax: 1, served: true },
+  APPLY_CHANGES: { number: 65, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_BROKER: { number: 70, versionMin: 1, versionMax: 1, served: true },
   CLOSE_CONNECTION: { number: 71, versionMin: 1, versionMax: 1, served: true },
   ACKNOWLEDGE_ALERT: { number: 72, versionMin: 1, versionMax: 1, served: true },
@@ -403,6 +405,8 @@ export const messages = {
   alter_access_response: { read: readAlterAccessResponse, write: writeAlterAccessResponse },
   describe_access_request: { read: readDescribeAccessRequest, write: writeDescribeAccessRequest },
   describe_access_response: { read: readDescribeAccessResponse, write: writeDescribeAccessResponse },
+  apply_changes_request: { read: readApplyChangesRequest, write: writeApplyChangesRequest },
+  apply_changes_response: { read: readApplyChangesResponse, write: writeApplyChangesResponse },
   describe_broker_request: { read: readDescribeBrokerRequest, write: writeDescribeBrokerRequest },
   describe_broker_response: { read: readDescribeBrokerResponse, write: writeDescribeBrokerResponse },
   close_connection_request: { read: readCloseConnectionRequest, write: writeCloseConnectionRequest },
@@ -482,6 +486,7 @@ export const calls = {
   markDeadLetters: { command: 51, version: 1, write: writeMarkDeadLettersRequest, read: readMarkDeadLettersResponse },
   alterAccess: { command: 60, version: 1, write: writeAlterAccessRequest, read: readAlterAccessResponse },
   describeAccess: { command: 61, version: 1, write: writeDescribeAccessRequest, read: readDescribeAccessResponse },
+  applyChanges: { command: 65, version: 1, write: writeApplyChangesRequest, read: readApplyChangesResponse },
   describeBroker: { command: 70, version: 1, write: writeDescribeBrokerRequest, read: readDescribeBrokerResponse },
   closeConnection: { command: 71, version: 1, write: writeCloseConnectionRequest, read: readCloseConnectionResponse },
   acknowledgeAlert: { command: 72, version: 1, write: writeAcknowledgeAlertRequest, read: readAcknowledgeAlertResponse },

@@ -7,6 +7,7 @@ from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
 from pulsemq._protocol.alter_remote import AlterRemoteRequest, AlterRemoteResponse
 from pulsemq._protocol.alter_schedule import AlterScheduleRequest, AlterScheduleResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
+from pulsemq._protocol.apply_changes import ApplyChangesRequest, ApplyChangesResponse
 from pulsemq._protocol.auth import AuthRequest, AuthResponse
 from pulsemq._protocol.balance_shards import BalanceShardsRequest, BalanceShardsResponse
 from pulsemq._protocol.cancel_scheduled import CancelScheduledRequest, CancelScheduledResponse
@@ -106,6 +107,7 @@ class Command:
     MARK_DEAD_LETTERS = 51
     ALTER_ACCESS = 60
     DESCRIBE_ACCESS = 61
+    APPLY_CHANGES = 65
     DESCRIBE_BROKER = 70
     CLOSE_CONNECTION = 71
     ACKNOWLEDGE_ALERT = 72
@@ -441,6 +443,7 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (51, 1, 1),
     (60, 1, 1),
     (61, 1, 1),
+    (65, 1, 1),
     (70, 1, 1),
     (71, 1, 1),
     (72, 1, 1),
@@ -544,6 +547,8 @@ MESSAGES: dict[str, type[Message]] = {
     "alter_access_response": AlterAccessResponse,
     "describe_access_request": DescribeAccessRequest,
     "describe_access_response": DescribeAccessResponse,
+    "apply_changes_request": ApplyChangesRequest,
+    "apply_changes_response": ApplyChangesResponse,
     "describe_broker_request": DescribeBrokerRequest,
     "describe_broker_response": DescribeBrokerResponse,
     "close_connection_request": CloseConnectionRequest,

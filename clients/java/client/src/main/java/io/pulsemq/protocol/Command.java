@@ -44,6 +44,7 @@ public enum Command {
   MARK_DEAD_LETTERS(51, 1, 1, true),
   ALTER_ACCESS(60, 1, 1, true),
   DESCRIBE_ACCESS(61, 1, 1, true),
+  APPLY_CHANGES(65, 1, 1, true),
   DESCRIBE_BROKER(70, 1, 1, true),
   CLOSE_CONNECTION(71, 1, 1, true),
   ACKNOWLEDGE_ALERT(72, 1, 1, true),

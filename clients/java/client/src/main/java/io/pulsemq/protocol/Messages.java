@@ -102,6 +102,8 @@ public final class Messages {
           Map.entry("alter_access_response", new Codec<>(AlterAccessResponse::read, AlterAccessResponse::write)),
           Map.entry("describe_access_request", new Codec<>(DescribeAccessRequest::read, DescribeAccessRequest::write)),
           Map.entry("describe_access_response", new Codec<>(DescribeAccessResponse::read, DescribeAccessResponse::write)),
+          Map.entry("apply_changes_request", new Codec<>(ApplyChangesRequest::read, ApplyChangesRequest::write)),
+          Map.entry("apply_changes_response", new Codec<>(ApplyChangesResponse::read, ApplyChangesResponse::write)),
           Map.entry("describe_broker_request", new Codec<>(DescribeBrokerRequest::read, DescribeBrokerRequest::write)),
           Map.entry("describe_broker_response", new Codec<>(DescribeBrokerResponse::read, DescribeBrokerResponse::write)),
           Map.entry("close_connection_request", new Codec<>(CloseConnectionRequest::read, CloseConnectionRequest::write)),

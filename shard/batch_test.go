@@ -1,0 +1,121 @@
+package shard_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// batchOf returns a batch that is based on the current metadata. Its access changes follow the requests.
+func (s harmScene) batchOf(requests []proto.Message, changes ...proto.AccessChange) *mail.Batch {
+	b := &mail.Batch{MetadataEpoch: s.View.Epoch()}
+	for i, r := range requests {
+		b.Items = append(b.Items, mail.BatchItem{Index: i, Request: r})
+	}
+	for i := range changes {
+		b.AccessIndexes = append(b.AccessIndexes, len(requests)+i)
+		b.Access = &access.Alteration{Changes: changes, InBatch: true}
+	}
+	return b
+}
+
+// wantProblems checks a batch's problems, each of which has the form "INDEX CODE". With any, nothing may change.
+func (s harmScene) wantProblems(body any, want ...string) {
+	s.T.Helper()
+	epoch, a := s.View.Epoch(), s.Admin(body)
+	if a.Err != nil {
+		s.T.Fatal(a.Err)
+	}
+	var got []string
+	for _, p := range a.Body.(*proto.ApplyChangesResponse).Problems {
+		got = append(got, fmt.Sprint(p.Item, " ", p.Error.Code.String()))
+	}
+	if !slices.Equal(got, want) || len(want) > 0 && s.View.Epoch() != epoch {
+		s.T.Fatalf("got %+v at epoch %d, want the problems %q at epoch %d", a.Body, s.View.Epoch(), want, epoch)
+	}
+}
+
+var createRole = proto.AccessChange{Op: proto.AccessOpCreate, Principal: "role:r"}
+
+func TestABatchIsOneDurableChange(t *testing.T) {
+	s := newHarmScene(t, "")
+	s.Create("old", 2)
+	epoch := s.View.Epoch()
+	b := s.batchOf([]proto.Message{&proto.CreateTopicRequest{Name: "dead", Partitions: 3},
+		harmRequest("partitions=2 dead.letter.topic=dead", false, false), harmRequest("group order=key", false, false),
+		&proto.DeleteTopicRequest{Name: "old"}}, createRole)
+	b.ValidateOnly = true
+	s.wantProblems(b)
+	b.ValidateOnly = false
+	s.wantProblems(b)
+	if s.View.Epoch() != epoch+1 {
+		t.Fatalf("the epoch has risen from %d to %d, want one command", epoch, s.View.Epoch())
+	}
+	for range 2 {
+		if s.View.TopicByName("old") != nil || s.View.QueueGroup("g") == nil || access.Of(s.View).Entry("role:r") == nil {
+			t.Fatal("the deletion, the group's settings or the role is missing")
+		}
+		shardtest.ProduceN(s.Node, s.View.TopicByName("dead").Partitions[2].ID, 1, 1, 10)
+		shardtest.ProduceN(s.Node, s.View.TopicByName("jobs").Partitions[1].ID, 1, 1, 10)
+		s.Crash(1, mem.CrashOptions{})
+	}
+}
+
+func TestABatchReportsEveryProblemWithItsItem(t *testing.T) {
+	s := newHarmScene(t, "")
+	s.stream()
+	s.wantProblems(s.batchOf([]proto.Message{&proto.CreateTopicRequest{Name: "valid"}, &proto.CreateTopicRequest{Name: "in valid"},
+		harmRequest("retention.ms=1h", false, false), harmRequest("group dead.letter.topic=missing", false, false),
+		&proto.DeleteTopicRequest{Name: "missing"}}, createRole, createRole),
+		"1 INVALID_NAME", "2 UNCONFIRMED_DATA_LOSS", "3 INVALID_CONFIG", "4 UNKNOWN_TOPIC", "6 INVALID_REQUEST")
+	s.wantProblems(s.batchOf(nil, proto.AccessChange{Op: proto.AccessOpCreate, Principal: "user:no-admin"}), "-1 INVALID_REQUEST")
+	s.wantProblems(s.batchOf([]proto.Message{harmRequest("retention.ms=1h", true, false)}))
+}
+
+func TestTheItemsOfABatchShareAQuota(t *testing.T) {
+	s := newHarmScene(t, "")
+	quota := &mail.Quota{Topics: 2, TopicScope: mail.Scope{Prefixes: []string{""}}}
+	a, b := &proto.CreateTopicRequest{Name: "a"}, &proto.CreateTopicRequest{Name: "b"}
+	s.wantProblems(&mail.Limited{Quota: quota, Body: s.batchOf([]proto.Message{a, b})}, "1 INVALID_REQUEST")
+	s.wantProblems(&mail.Limited{Quota: quota, Body: s.batchOf([]proto.Message{&proto.DeleteTopicRequest{Name: "jobs"}, a, b})})
+}
+
+func TestABatchIsStaleOnceASubjectHasChanged(t *testing.T) {
+	alter := func(changes ...proto.AccessChange) any { return &access.Alteration{Changes: changes} }
+	deny := &access.ACL{Principal: "Role:r", Host: "*", Resource: proto.ACLResourceTopic, Name: "jobs", Operation: proto.ACLOperationRead, Deny: true}
+	for name, c := range map[string]struct {
+		edit  any
+		stale bool
+	}{
+		"its topic":               {harmRequest("segment.ms=2h", false, false), true},
+		"its topic's deletion":    {&proto.DeleteTopicRequest{Name: "jobs"}, true},
+		"its group":               {harmRequest("group max.rate=5", false, false), true},
+		"its principal":           {alter(proto.AccessChange{Op: proto.AccessOpDisable, Principal: "token:ci"}), true},
+		"a role of its principal": {alter(proto.AccessChange{Op: proto.AccessOpAddACL, ACL: deny}), true},
+		"another topic":           {&proto.CreateTopicRequest{Name: "other"}, false},
+		"another principal":       {alter(proto.AccessChange{Op: proto.AccessOpDisable, Principal: "token:other"}), false},
+	} {
+		for _, restart := range []bool{false, true} {
+			s := newHarmScene(t, "")
+			s.wantProblems(s.batchOf(nil, createRole, proto.AccessChange{Op: proto.AccessOpAssign, Principal: "token:ci", Role: "role:r"}))
+			b := s.batchOf([]proto.Message{harmRequest("segment.ms=1h", false, false), harmRequest("group order=key", false, false)},
+				proto.AccessChange{Op: proto.AccessOpUnassign, Principal: "token:ci", Role: "role:r"})
+			if err := s.Admin(c.edit).Err; err != nil {
+				t.Fatal(err)
+			}
+			if restart { // the broker forgets which subjects have changed
+				s.Crash(1, mem.CrashOptions{})
+			}
+			err := s.Admin(b).Err
+			if want := c.stale || restart; want != (err != nil) || want && err.Code != proto.CodeStaleEpoch {
+				t.Errorf("after a change of %s (restart: %v), the error is %v, want it to be stale: %v", name, restart, err, want)
+			}
+		}
+	}
+}
