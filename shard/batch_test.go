@@ -53,9 +53,8 @@ func TestABatchIsOneDurableChange(t *testing.T) {
 	b.ValidateOnly = true
 	s.wantProblems(b)
 	b.ValidateOnly = false
-	s.wantProblems(b)
-	if s.View.Epoch() != epoch+1 {
-		t.Fatalf("the epoch has risen from %d to %d, want one command", epoch, s.View.Epoch())
+	if got, _ := s.Admin(b).Body.(*proto.ApplyChangesResponse); got == nil || len(got.Problems) > 0 || got.MetadataEpoch != epoch+1 {
+		t.Fatalf("the response is %+v, want one command after epoch %d", got, epoch)
 	}
 	for range 2 {
 		if s.View.TopicByName("old") != nil || s.View.QueueGroup("g") == nil || access.Of(s.View).Entry("role:r") == nil {
@@ -109,11 +108,12 @@ func TestABatchIsStaleOnceASubjectHasChanged(t *testing.T) {
 			if err := s.Admin(c.edit).Err; err != nil {
 				t.Fatal(err)
 			}
-			if restart { // the broker forgets which subjects have changed
+			if restart {
 				s.Crash(1, mem.CrashOptions{})
 			}
 			err := s.Admin(b).Err
-			if want := c.stale || restart; want != (err != nil) || want && err.Code != proto.CodeStaleEpoch {
+			forgot := restart && !shardtest.Clustered() // a single broker doesn't store which subjects have changed
+			if want := c.stale || forgot; want != (err != nil) || want && err.Code != proto.CodeStaleEpoch {
 				t.Errorf("after a change of %s (restart: %v), the error is %v, want it to be stale: %v", name, restart, err, want)
 			}
 		}

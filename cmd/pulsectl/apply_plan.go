@@ -124,7 +124,7 @@ func (p *filePlan) newDifferences(ctx context.Context) (found []spec.Change) {
 	}
 	if err != nil {
 		return []spec.Change{{Kind: spec.KindPrincipal, Name: "the cluster", Unresolved: true,
-			Text: fmt.Sprintf("was also changed by another client, and could not be compared again: %v", err)}}
+			Text: fmt.Sprintf("has had other changes meanwhile, and could not be compared again: %v", err)}}
 	}
 	key := func(c spec.Change) [3]string { return [3]string{c.Kind, c.Name, c.Text} }
 	known := map[[3]string]bool{}

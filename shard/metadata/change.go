@@ -151,7 +151,7 @@ func (c *change) respond(err *proto.Error) {
 	default:
 		c.responded = true
 		if batch, ok := c.response.(*proto.ApplyChangesResponse); ok {
-			batch.MetadataEpoch = s.state.Epoch()
+			batch.MetadataEpoch = c.outcome.Epoch
 		}
 		s.shard.Reply(&c.request, c.response)
 	}

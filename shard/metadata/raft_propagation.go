@@ -8,6 +8,7 @@ import (
 // awaitPropagation completes a change that is already visible on this node. It first waits up to peerTimeout for
 // the other live nodes to publish the epoch, so that a new topic is immediately usable everywhere.
 func (rn *raftNode) awaitPropagation(c *change, epoch uint64) {
+	c.outcome.Epoch = epoch // for the response
 	if c.request.Kind == 0 && c.group == nil {
 		rn.complete(c)
 		return

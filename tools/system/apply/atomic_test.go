@@ -37,7 +37,7 @@ topics:
   revision-%[1]d: {partitions: 2}
 `, number)
 	for i := range revisionTopics {
-		text += fmt.Sprintf("  shared-%d: {partitions: 1, config: {queue.failures.max: %d}}\n", i, number)
+		text += fmt.Sprintf("  shared-%d: {partitions: 1, config: {queue.backoff.jitter.percent: %d}}\n", i, number)
 	}
 	return "apply --prune --allow-data-loss -f " + writeFile(t, text)
 }
@@ -66,7 +66,7 @@ func marksOf(t *testing.T, a *pulsemq.Admin) (marks []string, err error) {
 				return nil, err
 			}
 			for _, c := range d.Config {
-				if c.Key == "queue.failures.max" {
+				if c.Key == "queue.backoff.jitter.percent" {
 					marks = append(marks, c.Value)
 				}
 			}
@@ -242,11 +242,11 @@ func TestOnlyApplyNeedsABrokerThatJudgesFiles(t *testing.T) {
 func TestAPlanThatIsTooLargeCreatesItsTopicsFirst(t *testing.T) {
 	ctl := processtest.Pulsectl(t, adminSocket(processtest.Start(t)))
 	var groups []string
-	for i := range 30 {
+	for i := range 8 {
 		groups = append(groups, fmt.Sprintf("%0120d", i))
 	}
 	topics := "topics:\n"
-	for i := range 300 {
+	for i := range 1100 {
 		topics += fmt.Sprintf("  t%d: {partitions: 1, config: {queue.groups: %q}}\n", i, strings.Join(groups, ","))
 	}
 	denies := func(count int) string {

@@ -433,7 +433,7 @@ var rejections = regexp.MustCompile(strings.Join([]string{
 	`cannot shrink`,
 	`has been promoted, so this cluster is no longer a standby`,
 	`already has the group`,
-	`can't delete topic \S+, because it is the dead-letter topic`,
+	`is the dead-letter topic of`,
 	`"dead\.letter\.topic" = \S+ that topic is a read-only mirror`,
 	`no administrator|last administrator`,
 	`would end a deny`,
@@ -452,9 +452,12 @@ func (o *outcome) awaitsDeadLetterTopic() bool {
 // unexplainedRejection keeps a pulsectl that rejects every file from passing.
 func (o *outcome) unexplainedRejection() []string {
 	switch {
-	case o.applied(), rejections.MatchString(o.apply.Stderr), o.awaitsDeadLetterTopic():
+	case o.applied():
+	case !o.apply.Matches(`1 has \d+ problems?; nothing was changed$`):
+		return []string{"apply fails after its checks"}
+	case rejections.MatchString(o.apply.Stderr), o.awaitsDeadLetterTopic():
 	case !o.has(lossFlag) && lossMark.MatchString(o.callerDiff.Output):
-	case o.limited && o.apply.Matches(`1 NOT_ALLOWED|permission`):
+	case o.limited && o.apply.Matches(`1 (lacks|does not have) the \w+ permission`):
 	default:
 		return []string{"apply fails for an unknown reason"}
 	}
