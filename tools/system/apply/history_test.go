@@ -164,7 +164,7 @@ func (h *history) applyFile(admin string, r round) string {
 		caller, o.callerSees = deployer, s.visibleTopics(deployer)
 		o.callerDiff = run(caller, "diff", r.file)
 	}
-	o.previewed = s.describe()
+	o.caller, o.previewed = caller, s.describe()
 	o.apply = run(caller, "apply", r.file)
 	h.log("pulsectl %s, as %s: exit code %d", r.command("apply"), caller, o.apply.Code)
 

@@ -21,6 +21,7 @@ type outcome struct {
 	diff          process.Response  // as an administrator
 	viewerDiff    *process.Response // without the access section; nil if the file has nothing else
 	reviewerDiff  *process.Response // replaces viewerDiff if the cluster has a reviewer
+	caller        string            // the user who runs apply
 	callerSees    []string          // the topics that a limited caller could list before apply
 	callerDiff    process.Response  // as the user who runs apply
 	apply         process.Response
@@ -449,13 +450,20 @@ func (o *outcome) awaitsDeadLetterTopic() bool {
 	return m != nil && o.standby() && !o.before.has("topic "+m[1])
 }
 
+// losesPermissionForLaterStep reports whether apply failed because the caller could not start a group or set a schedule
+// after the atomic change. An administrator whom the file keeps always can.
+func (o *outcome) losesPermissionForLaterStep() bool {
+	staysAdmin := o.model.holds(o.caller, permitted, "role:admin") && !o.model.holds(o.caller, disabled, "")
+	return !staysAdmin && o.apply.Matches("1 the other changes would take the")
+}
+
 // unexplainedRejection keeps a pulsectl that rejects every file from passing.
 func (o *outcome) unexplainedRejection() []string {
 	switch {
-	case o.applied():
+	case o.applied(), o.accessOnly && o.limited && o.apply.Matches("1 does not have the secure permission"):
 	case !o.apply.Matches(`1 has \d+ problems?; nothing was changed$`):
 		return []string{"apply fails after its checks"}
-	case rejections.MatchString(o.apply.Stderr), o.awaitsDeadLetterTopic():
+	case rejections.MatchString(o.apply.Stderr), o.awaitsDeadLetterTopic(), o.losesPermissionForLaterStep():
 	case !o.has(lossFlag) && lossMark.MatchString(o.callerDiff.Output):
 	case o.limited && o.apply.Matches(`1 (lacks|does not have) the \w+ permission`):
 	default:
