@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,26 +48,38 @@ func isTooLarge(err error) bool {
 
 // Validate has the broker judge a plan, and adds its problems, denials and losses to the plan. It changes nothing.
 func (t Target) Validate(ctx context.Context, p *Plan) error {
-	result, err := t.submit(ctx, pulsemq.Changes{Items: itemsOf(p.Changes, false), MetadataEpoch: p.Epoch, ValidateOnly: true})
-	switch {
-	case isTooLarge(err):
-		p.TooLarge = err
-		return nil
+	err := t.validate(ctx, p, p.Changes)
+	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return c.Unresolved })
+	return err
+}
+
+// validate splits changes that are too large. A part can depend on the others, so only its denials and losses count.
+func (t Target) validate(ctx context.Context, p *Plan, changes []Change) error {
+	result, err := t.submit(ctx, pulsemq.Changes{Items: itemsOf(changes, false), MetadataEpoch: p.Epoch, ValidateOnly: true})
+	switch half := len(changes) / 2; {
+	case isTooLarge(err) && half > 0:
+		p.TooLarge = cmp.Or(p.TooLarge, err)
+		if err := t.validate(ctx, p, changes[:half]); err != nil {
+			return err
+		}
+		return t.validate(ctx, p, changes[half:])
 	case errors.Is(err, pulsemq.ErrStaleEpoch):
 		return ErrStale
 	case err != nil:
 		return fmt.Errorf("validate the changes: %w", err)
 	}
 	for _, problem := range result.Problems {
+		if code := problem.Error.Code; p.TooLarge != nil && code != proto.CodeNotAllowed && code != proto.CodeUnconfirmedDataLoss {
+			continue
+		}
 		c := new(Change) // stands for the result as a whole
-		if i := int(problem.Item); i >= 0 && i < len(p.Changes) {
-			c = &p.Changes[i]
+		if i := int(problem.Item); i >= 0 && i < len(changes) {
+			c = &changes[i]
 		}
 		if err := p.addVerdict(c, &problem.Error); err != nil {
 			return err
 		}
 	}
-	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return c.Unresolved })
 	return nil
 }
 
@@ -88,8 +101,9 @@ func (p *Plan) addVerdict(c *Change, problem *proto.Error) error {
 		if c.hidden == "" {
 			return ErrStale
 		}
+		p.Denials = append(p.Denials, Problem{c.at, c.hidden})
 		*c = notCompared(KindTopic, c.Name, "the topic", c.at, c.hidden)
-		p.Unresolved, p.Denials = append(p.Unresolved, *c), append(p.Denials, Problem{c.at, c.hidden})
+		p.Unresolved = append(p.Unresolved, *c)
 	default:
 		p.Problems = append(p.Problems, Problem{c.at, text})
 	}

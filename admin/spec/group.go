@@ -144,7 +144,8 @@ func (p *planner) alterGroup(name string, at path, change settingsChange) {
 	}
 	item := change.item(proto.ChangeOpAlterQueue)
 	item.Group = name
-	p.add(Change{Kind: KindGroup, Name: name, Text: strings.Join(parts, ", "), at: at, item: item})
+	p.add(Change{Kind: KindGroup, Name: name, Text: strings.Join(parts, ", "), at: at, item: item,
+		hidden: p.Reader.lacks(onGroup(name, proto.RightSee))})
 }
 
 // startGroup starts a group on a topic, or on its new partitions, so that retention waits for its jobs there.

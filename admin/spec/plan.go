@@ -50,9 +50,12 @@ type Change struct {
 	// run is set for a step that follows the atomic change, because it is stored in partitions. Its item only checks
 	// the permissions.
 	run func(context.Context, *pulsemq.Admin) error
-	// hidden says why the reader would not see a new topic if it existed already. It is empty if the reader would.
+	// hidden says why the reader can't see the new topic or the group. It is empty if the reader can.
 	hidden string
 }
+
+// Hidden reports whether the reader can't see the effect of the change.
+func (c *Change) Hidden() bool { return c.hidden != "" }
 
 // Access returns the change of a principal, or nil.
 func (c *Change) Access() *proto.AccessChange { return c.item.Access }
@@ -62,9 +65,9 @@ func (c *Change) Path() []string { return c.at }
 
 // Plan is the difference between a cluster and its wanted state.
 type Plan struct {
-	// Epoch is the metadata epoch from before the cluster was read.
+	// Epoch is the metadata epoch from before the cluster was read. With 0, the plan is never stale.
 	Epoch uint64
-	// TooLarge is set if the changes don't fit in one request, so the broker has not judged them.
+	// TooLarge is set if the changes don't fit in one request, so the broker has checked only permissions and losses.
 	TooLarge error
 
 	Changes    []Change  // first the Atomic ones, and then the LaterSteps
@@ -135,7 +138,7 @@ func (p *planner) mayCompare(kind, name, part string, at path, needs ...need) bo
 }
 
 func notCompared(kind, name, part string, at path, reason string) Change {
-	return Change{Kind: kind, Name: name, Text: part + " was not compared, because " + reason, Unresolved: true, at: at, hidden: reason}
+	return Change{Kind: kind, Name: name, Text: part + " was not compared, because " + reason, Unresolved: true, at: at}
 }
 
 func newPlanner(c Cluster, o Options) *planner {

@@ -143,7 +143,7 @@ func newAccessExport(s *session) *cobra.Command {
 
 // newAccessApply builds the apply command, or the diff command, which only previews the changes.
 func newAccessApply(s *session, verb string) *cobra.Command {
-	var flags applyFlags
+	flags := applyFlags{commits: verb == "apply"}
 	run := s.apply
 	cmd := &cobra.Command{
 		Use:     verb,

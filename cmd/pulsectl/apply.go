@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 type applyFlags struct {
 	file                              string
 	prune, standby, allowLoss, enable bool
+	commits                           bool // the command is apply
 }
 
 const (
@@ -68,7 +68,7 @@ The file has no passwords. Give each new user one with pulsectl user rotate.`,
 
 // withClusterFile completes a command that reads a cluster file and compares it with the cluster.
 func (s *session) withClusterFile(cmd *cobra.Command, run func(context.Context, *filePlan) error) *cobra.Command {
-	var flags applyFlags
+	flags := applyFlags{commits: cmd.Name() == "apply"}
 	flags.register(cmd)
 	cmd.Args = noArgument
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -93,8 +93,10 @@ func (s *session) diff(_ context.Context, p *filePlan) error {
 // warnOfRefusals says why apply would fail although the file is valid, or why that is unknown.
 func (s *session) warnOfRefusals(p *filePlan) {
 	s.warn(p.file, p.Denials)
-	if reason := cmp.Or(p.unjudged, p.TooLarge); reason != nil && len(p.Changes) > 0 {
-		s.warn(p.file, []spec.Problem{{Text: "the changes were not checked for errors, permissions or data loss: " + reason.Error()}})
+	if p.unjudged != nil && len(p.Changes) > 0 {
+		s.warn(p.file, []spec.Problem{{Text: "the changes were not checked for errors, permissions or data loss: " + p.unjudged.Error()}})
+	} else if p.TooLarge != nil {
+		s.warn(p.file, []spec.Problem{{Text: "the changes were checked only for permissions and data loss: " + p.TooLarge.Error()}})
 	}
 }
 

@@ -67,7 +67,9 @@ func (s *session) judgedPlan(ctx context.Context, target spec.Target, file *clus
 	if p.Plan, err = p.compare(ctx); err != nil {
 		return nil, err
 	}
-	p.Epoch = epoch
+	if flags.commits { // a preview is useful even if the cluster has changed since
+		p.Epoch = epoch
+	}
 	if len(p.Problems) == 0 && p.unjudged == nil { // the broker would repeat some of them
 		if err := target.Validate(ctx, p.Plan); err != nil {
 			return nil, err
@@ -116,7 +118,7 @@ func (p *filePlan) compare(ctx context.Context) (*spec.Plan, error) {
 }
 
 // newDifferences compares the file again after a plan was applied, and returns the differences that other clients have
-// caused meanwhile. It skips those of the plan, because a caller may be allowed to make a change, but not to see it.
+// caused meanwhile. It skips the changes that the caller was allowed to make, but may not see.
 func (p *filePlan) newDifferences(ctx context.Context) (found []spec.Change) {
 	now, err := p.compare(ctx)
 	if err == nil && len(now.Problems) > 0 {
@@ -129,7 +131,7 @@ func (p *filePlan) newDifferences(ctx context.Context) (found []spec.Change) {
 	key := func(c spec.Change) [3]string { return [3]string{c.Kind, c.Name, c.Text} }
 	known := map[[3]string]bool{}
 	for _, c := range slices.Concat(p.Changes, p.Unresolved) {
-		known[key(c)] = true
+		known[key(c)] = c.Unresolved || c.Hidden()
 	}
 	for _, c := range slices.Concat(now.Changes, now.Unresolved) {
 		if known[key(c)] {

@@ -41,12 +41,14 @@ func checkItems(m *proto.ApplyChangesRequest) *proto.Error {
 	if size := m.Size(); size > proto.ChangesBytesMax {
 		return proto.ChangesTooLarge(size)
 	}
-	topics, groups := map[string]bool{}, map[string]bool{}
+	topics, factors, groups := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for i, item := range m.Items {
 		var repeated bool
 		switch item.Op {
 		case proto.ChangeOpCreateTopic, proto.ChangeOpAlterTopic, proto.ChangeOpDeleteTopic:
 			repeated, topics[item.Name] = topics[item.Name], true
+		case proto.ChangeOpSetReplicas:
+			repeated, factors[item.Name] = factors[item.Name], true
 		case proto.ChangeOpAlterQueue:
 			repeated, groups[item.Group] = groups[item.Group], true
 		}

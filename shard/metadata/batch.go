@@ -3,6 +3,7 @@ package metadata
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -16,6 +17,9 @@ import (
 
 // problemTextBytesMax limits the error texts in one response.
 const problemTextBytesMax = 1 << 20
+
+// lateCountTime is the time for each further count once an unavailable partition has used up the deadline.
+const lateCountTime = time.Second
 
 // batch is an APPLY_CHANGES request that is being judged.
 type batch struct {
@@ -72,7 +76,8 @@ func (b *batch) countHarm() *proto.Error {
 			continue
 		}
 		preview := b.body.ValidateOnly || len(b.body.Problems) > 0
-		return s.startCount(&b.request, risky, preview, b.deadline, func(_ *mail.Request, harm string) *proto.Error {
+		deadline := max(b.deadline, s.shard.Now+int64(lateCountTime))
+		return s.startCount(&b.request, risky, preview, deadline, func(_ *mail.Request, harm string) *proto.Error {
 			if harm != "" {
 				b.addProblem(item.Index, proto.CodeUnconfirmedDataLoss.Errorf("%s", harm))
 			}
@@ -83,10 +88,9 @@ func (b *batch) countHarm() *proto.Error {
 }
 
 // checkFilters starts the next check of a filter, which calls it again. After the last one, it decides the request.
-// Like a single request, a batch doesn't wait long for missing verdicts.
 func (b *batch) checkFilters() *proto.Error {
 	s := b.service
-	for len(b.unchecked) > 0 && s.shard.Now < b.deadline {
+	for len(b.unchecked) > 0 {
 		item := b.unchecked[0]
 		b.unchecked = b.unchecked[1:]
 		alter, isGroup := item.Request.(*proto.AlterQueueRequest)
@@ -132,7 +136,7 @@ func (b *batch) decide() *proto.Error {
 		return err
 	}
 	command := b.plan()
-	if size := len(cluster.AppendCommand(nil, command)); size > proto.ChangesBytesMax && len(b.problems) == 0 {
+	if size := len(cluster.AppendCommand(nil, command)); size > proto.ChangesBytesMax {
 		return proto.ChangesTooLarge(size)
 	}
 	b.addProblem(proto.WholeResult, s.checkMemory(command))

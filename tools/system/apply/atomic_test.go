@@ -257,6 +257,9 @@ func TestAPlanThatIsTooLargeCreatesItsTopicsFirst(t *testing.T) {
 		return text
 	}
 	ctl.Expect("apply -f "+writeFile(t, topics+denies(1500)), "1 the limit for one atomic change")
+	ctl.Run("topic create stored")
+	ctl.Run("produce stored", "message\n")
+	ctl.Expect("apply -f "+writeFile(t, topics+"  stored: {config: {message.ttl.ms: 1h}}\n"), "1 topic stored can lose data")
 	ctl.Expect("topic describe t0", "1 t0")
 	file := writeFile(t, topics+denies(1100))
 	ctl.Run("apply -f " + file)
