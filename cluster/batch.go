@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -9,8 +10,9 @@ import (
 
 // Batch applies several commands in order, or none if one of them is rejected. It needs core.LevelSafeDefaults.
 //
-//	count u32 | each command, as a string
+//	seen u64 | subjects: count u32, (ID u64)... | count u32 | each command, as a string
 type Batch struct {
+	Basis
 	Commands []Command // of the batchKinds
 }
 
@@ -21,10 +23,15 @@ var batchKinds = []uint8{kindTopicCreate, kindTopicCreatePlaced, kindTopicAlter,
 func (*Batch) kind() uint8 { return kindBatch }
 
 func (c *Batch) append(b []byte) []byte {
+	b = appendList(binary.BigEndian.AppendUint64(b, c.Seen), c.Subjects, binary.BigEndian.AppendUint64)
 	return appendList(b, c.Commands, func(b []byte, c Command) []byte { return appendText(b, string(AppendCommand(nil, c))) })
 }
 
 func (c *Batch) decode(r *reader) {
+	c.Seen = r.U64()
+	for range r.count(8) {
+		c.Subjects = append(c.Subjects, r.U64())
+	}
 	for range r.count(4) {
 		encoded := []byte(r.text())
 		if !r.Require(len(encoded) >= 2 && slices.Contains(batchKinds, encoded[1])) {
@@ -59,6 +66,9 @@ func (c *Change) ByTopic() []Change {
 
 // applyBatch reports each topic once, in its final state, because the shards get all orders of a command at one epoch.
 func (m *Metadata) applyBatch(c *Batch, change *Change) *proto.Error {
+	if err := m.CheckBasis(&c.Basis); err != nil {
+		return err
+	}
 	before := m.Clone()
 	var deletions []Change
 	var touched []*core.Topic

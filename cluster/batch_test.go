@@ -33,7 +33,7 @@ func batchScene(t *testing.T, level core.Level) (*Metadata, []Command) {
 
 // applyStored applies a batch as a node does that reads it from the log.
 func applyStored(t *testing.T, m *Metadata, commands []Command) (Change, *proto.Error) {
-	c, err := ParseCommand(AppendCommand(nil, &Batch{commands}))
+	c, err := ParseCommand(AppendCommand(nil, &Batch{Commands: commands}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestABatchNeedsItsFeatureLevel(t *testing.T) {
 
 func TestABatchCannotContainOtherCommands(t *testing.T) {
 	for _, inner := range []Command{new(Batch), new(ProducerReserve)} {
-		if _, err := ParseCommand(AppendCommand(nil, &Batch{[]Command{inner}})); !errors.Is(err, ErrCommandMalformed) {
+		if _, err := ParseCommand(AppendCommand(nil, &Batch{Commands: []Command{inner}})); !errors.Is(err, ErrCommandMalformed) {
 			t.Errorf("a batch with a %T has the error %v, want it to be malformed", inner, err)
 		}
 	}

@@ -20,14 +20,14 @@ type deletedTopic struct {
 	epoch    core.LeaderEpoch
 }
 
-func hashTopicName(name string) uint64 {
+func hashName(name string) uint64 {
 	sum := sha256.Sum256([]byte(name))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
 // rememberDeleted records a topic's highest leader epoch. A single broker has no epochs in its metadata.
 func (m *Metadata) rememberDeleted(topic *core.Topic) {
-	deleted := deletedTopic{nameHash: hashTopicName(topic.Name)}
+	deleted := deletedTopic{nameHash: hashName(topic.Name)}
 	for i := range topic.Partitions {
 		deleted.epoch = max(deleted.epoch, topic.Partitions[i].LeaderEpoch)
 	}
@@ -43,7 +43,7 @@ func (m *Metadata) rememberDeleted(topic *core.Topic) {
 
 // firstEpoch returns the leader epoch in which a topic's new partitions start.
 func (m *Metadata) firstEpoch(name string) core.LeaderEpoch {
-	hash := hashTopicName(name)
+	hash := hashName(name)
 	for _, d := range m.deleted {
 		if d.nameHash == hash {
 			return d.epoch + 1

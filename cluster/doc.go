@@ -88,10 +88,10 @@
 //
 //	| deleted topics: count, oldest first: (first 8 bytes of the name's SHA-256, leader epoch u32)...
 //
-// Once a single broker has recorded its RetentionDefaults, which needs core.LevelSafeDefaults, the version is 10,
-// and these fields follow:
+// From core.LevelSafeDefaults on, the version is 10, and these fields follow:
 //
-//	| retention in nanoseconds i64 | retention in bytes i64
+//	| edits: since u64, and for the recent and the older generation: count, in the order of IDs: (subject u64, epoch u64)...
+//	| has RetentionDefaults u8 (, retention in nanoseconds i64, retention in bytes i64)
 //
 // Once the next partition is core.PartitionIDStriped or higher, which also needs
 // core.LevelSafeguards, it is directly followed by the end of the lower IDs (u64).

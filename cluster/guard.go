@@ -58,17 +58,29 @@ func (m *Metadata) GuardOf(request any) *Guard {
 	return m.SubjectsOf(request)
 }
 
-// compound is a request that consists of other admin requests.
+// compound is a request that consists of other admin requests. Its guard has no condition, because it has a Basis.
 type compound interface {
-	Parts() (seen uint64, requests []any)
+	Parts() []any
 }
 
 // SubjectsOf is like GuardOf, but also returns a guard where commands don't store one.
 func (m *Metadata) SubjectsOf(request any) *Guard {
-	g := new(Guard)
-	add := func(subject ...any) {
-		g.Slots = append(g.Slots, byte(crc32.ChecksumIEEE(fmt.Appendln(nil, subject...))))
+	g, guarded := new(Guard), false
+	g.Seen, guarded = m.visitSubjects(request, func(subject ...any) {
+		g.Slots = append(g.Slots, byte(crc32.ChecksumIEEE(subjectText(subject...))))
+	})
+	if !guarded {
+		return nil
 	}
+	slices.Sort(g.Slots)
+	g.Slots = slices.Compact(g.Slots)
+	return g
+}
+
+func subjectText(subject ...any) []byte { return fmt.Appendln(nil, subject...) }
+
+// visitSubjects calls add for each subject of a request, and returns the metadata epoch that its client has seen.
+func (m *Metadata) visitSubjects(request any, add func(subject ...any)) (seen uint64, guarded bool) {
 	addTopic := func(name string, id core.TopicID) {
 		if topic, ok := m.byID.get(id); ok {
 			name = topic.Name
@@ -77,24 +89,20 @@ func (m *Metadata) SubjectsOf(request any) *Guard {
 	}
 	switch r := request.(type) {
 	case compound:
-		var parts []any
-		g.Seen, parts = r.Parts()
-		for _, part := range parts {
-			if subjects := m.SubjectsOf(part); subjects != nil { // a new topic's name is checked instead
-				g.Slots = append(g.Slots, subjects.Slots...)
-			}
+		for _, part := range r.Parts() {
+			m.visitSubjects(part, add) // a new topic has none, because its name is checked instead
 		}
 	case *proto.AlterTopicRequest:
-		g.Seen = r.MetadataEpoch
+		seen = r.MetadataEpoch
 		addTopic(r.Name, r.TopicID)
 	case *proto.DeleteTopicRequest:
-		g.Seen = r.MetadataEpoch
+		seen = r.MetadataEpoch
 		addTopic(r.Name, r.TopicID)
 	case *proto.AlterQueueRequest:
-		g.Seen = r.MetadataEpoch
+		seen = r.MetadataEpoch
 		add("group", r.Group)
 	case *access.Alteration:
-		g.Seen = r.MetadataEpoch
+		seen = r.MetadataEpoch
 		for i := range r.Changes {
 			name, _ := access.ChangedPrincipal(&r.Changes[i])
 			add("principal", name)
@@ -105,7 +113,7 @@ func (m *Metadata) SubjectsOf(request any) *Guard {
 			}
 		}
 	case *proto.AlterClusterRequest:
-		g.Seen = r.MetadataEpoch
+		seen = r.MetadataEpoch
 		switch r.Action {
 		case proto.ClusterActionSetFactor, proto.ClusterActionUnpin:
 			add("topic", r.Topic)
@@ -119,11 +127,9 @@ func (m *Metadata) SubjectsOf(request any) *Guard {
 			add("node", r.NodeID)
 		}
 	default:
-		return nil
+		return 0, false
 	}
-	slices.Sort(g.Slots)
-	g.Slots = slices.Compact(g.Slots)
-	return g
+	return seen, true
 }
 
 // CheckGuard returns an error if another admin command has changed the same subject since the
@@ -134,12 +140,16 @@ func (m *Metadata) CheckGuard(g *Guard) *proto.Error {
 	}
 	for _, slot := range g.Slots {
 		if at := m.guards[slot]; at > g.Seen {
-			return withLimit(m.epoch, proto.CodeStaleEpoch.Errorf(
-				"the command is based on metadata epoch %d, but another admin command took effect at epoch %d; nothing was changed, so check the current state and try again",
-				g.Seen, at))
+			return m.staleError(g.Seen, at)
 		}
 	}
 	return nil
+}
+
+func (m *Metadata) staleError(seen, changed uint64) *proto.Error {
+	return withLimit(m.epoch, proto.CodeStaleEpoch.Errorf(
+		"the command is based on metadata epoch %d, but another admin command took effect at epoch %d; nothing was changed, so check the current state and try again",
+		seen, changed))
 }
 
 func (m *Metadata) applyGuarded(c *Guarded, change *Change) *proto.Error {

@@ -69,6 +69,9 @@ func (m *Metadata) setLevel(level core.Level, change *Change) {
 	if m.featureLevel < core.LevelSafeguards && level >= core.LevelSafeguards {
 		m.pinRetention()
 	}
+	if m.featureLevel < core.LevelSafeDefaults && level >= core.LevelSafeDefaults {
+		m.edits.since = m.epoch
+	}
 	before := m.featureLevel
 	if m.featureLevel = max(before, level); before < core.LevelJobs && level >= core.LevelJobs {
 		for _, topic := range m.byName.all {

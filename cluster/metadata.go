@@ -51,6 +51,7 @@ type Metadata struct {
 	deleted      []deletedTopic // oldest first; copied on change
 	balancing    bool
 	guards       *guardTable // nil until the first guarded command
+	edits        edits
 	footprint    footprint
 	tieredTopics int
 	remote       Remote
@@ -119,6 +120,7 @@ func NewMetadata(o Options) *Metadata {
 		pins:        tree[core.PartitionID, []core.NodeID]{compare: cmp.Compare[core.PartitionID]},
 		deadLetters: tree[string, int]{compare: strings.Compare},
 		queueGroups: tree[string, *core.QueueGroup]{compare: strings.Compare},
+		edits:       newEdits(),
 		ids:         partitionIDs{next: core.PartitionIDFirst},
 	}
 }
@@ -207,6 +209,7 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		*LeaderRacksSet, *TopicUnpin:
 		m.layoutEpoch = m.epoch
 	}
+	edited := m.editedBy(c)
 	switch c := c.(type) {
 	case *TopicCreate:
 		err = m.topicCreate(c, change)
@@ -271,7 +274,13 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 	default:
 		core.Assert(false, "every kind of metadata command must have a rule")
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	for _, id := range edited {
+		m.edits.record(id, m.epoch)
+	}
+	return nil
 }
 
 func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {

@@ -22,7 +22,7 @@ const (
 	snapshotVersionMaintenance = 7
 	snapshotVersionPins        = 8
 	snapshotVersionDeleted     = 9
-	snapshotVersionRetention   = 10
+	snapshotVersionEdits       = 10
 )
 
 // AppendSnapshot appends the whole state to b. The same state always gives the
@@ -30,8 +30,8 @@ const (
 func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	version := uint16(snapshotVersion)
 	switch {
-	case m.retention != nil:
-		version = snapshotVersionRetention
+	case m.featureLevel >= core.LevelSafeDefaults:
+		version = snapshotVersionEdits
 	case len(m.deleted) > 0:
 		version = snapshotVersionDeleted
 	case m.pins.size > 0:
@@ -97,8 +97,10 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	if version >= snapshotVersionDeleted {
 		b = m.appendDeleted(b)
 	}
-	if version >= snapshotVersionRetention {
-		b = m.retention.append(b)
+	if version >= snapshotVersionEdits {
+		if b = appendBool(m.edits.append(b), m.retention != nil); m.retention != nil {
+			b = m.retention.append(b)
+		}
 	}
 	return b
 }
@@ -151,9 +153,9 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{core.Decoder{Rest: snapshot}}
 	version := r.U16()
-	if r.Failed || version < snapshotVersion || version > snapshotVersionRetention {
+	if r.Failed || version < snapshotVersion || version > snapshotVersionEdits {
 		return fmt.Errorf("the metadata snapshot has version %d, but this build reads versions %d to %d",
-			version, snapshotVersion, snapshotVersionRetention)
+			version, snapshotVersion, snapshotVersionEdits)
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.U64()
@@ -213,10 +215,12 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	if version >= snapshotVersionDeleted {
 		fresh.restoreDeleted(&r)
 	}
-	if version >= snapshotVersionRetention {
-		var recorded RetentionDefaults
-		recorded.decode(&r)
-		fresh.recordRetention(recorded, new(Change))
+	if version >= snapshotVersionEdits {
+		if fresh.edits.decode(&r); r.bool() {
+			var recorded RetentionDefaults
+			recorded.decode(&r)
+			fresh.recordRetention(recorded, new(Change))
+		}
 	}
 	if !r.Finished() {
 		return fmt.Errorf("the metadata snapshot (%d bytes) is truncated or has trailing bytes",

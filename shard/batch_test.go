@@ -92,13 +92,15 @@ func TestABatchIsStaleOnceASubjectHasChanged(t *testing.T) {
 		edit  any
 		stale bool
 	}{
-		"its topic":               {harmRequest("segment.ms=2h", false, false), true},
-		"its topic's deletion":    {&proto.DeleteTopicRequest{Name: "jobs"}, true},
-		"its group":               {harmRequest("group max.rate=5", false, false), true},
-		"its principal":           {alter(proto.AccessChange{Op: proto.AccessOpDisable, Principal: "token:ci"}), true},
-		"a role of its principal": {alter(proto.AccessChange{Op: proto.AccessOpAddACL, ACL: deny}), true},
-		"another topic":           {&proto.CreateTopicRequest{Name: "other"}, false},
-		"another principal":       {alter(proto.AccessChange{Op: proto.AccessOpDisable, Principal: "token:other"}), false},
+		"its topic":                {harmRequest("segment.ms=2h", false, false), true},
+		"its topic's deletion":     {&proto.DeleteTopicRequest{Name: "jobs"}, true},
+		"its group":                {harmRequest("group max.rate=5", false, false), true},
+		"its principal":            {alter(proto.AccessChange{Op: proto.AccessOpDisable, Principal: "token:ci"}), true},
+		"a role of its principal":  {alter(proto.AccessChange{Op: proto.AccessOpAddACL, ACL: deny}), true},
+		"its topic's mirror state": {harmRequest("mirror.caught.up=2027-01-01T00:00:00Z", false, false), false},
+		"its topic's mirror role":  {harmRequest("mirror=false", false, false), true},
+		"another topic":            {&proto.CreateTopicRequest{Name: "other"}, false},
+		"another principal":        {alter(proto.AccessChange{Op: proto.AccessOpDisable, Principal: "token:other"}), false},
 	} {
 		for _, restart := range []bool{false, true} {
 			s := newHarmScene(t, "")
@@ -111,11 +113,30 @@ func TestABatchIsStaleOnceASubjectHasChanged(t *testing.T) {
 			if restart {
 				s.Crash(1, mem.CrashOptions{})
 			}
-			err := s.Admin(b).Err
-			forgot := restart && !shardtest.Clustered() // a single broker doesn't store which subjects have changed
-			if want := c.stale || forgot; want != (err != nil) || want && err.Code != proto.CodeStaleEpoch {
-				t.Errorf("after a change of %s (restart: %v), the error is %v, want it to be stale: %v", name, restart, err, want)
+			if err := s.Admin(b).Err; c.stale != (err != nil) || c.stale && err.Code != proto.CodeStaleEpoch {
+				t.Errorf("after a change of %s (restart: %v), the error is %v, want it to be stale: %v", name, restart, err, c.stale)
 			}
 		}
 	}
+}
+
+func TestALargeBatchIsNotStaleAfterChangesOfOtherTopics(t *testing.T) {
+	s := newHarmScene(t, "")
+	alter := func(prefix string, i int) proto.Message {
+		return &proto.AlterTopicRequest{Name: fmt.Sprint(prefix, i), Set: []proto.TopicConfig{{Key: "segment.ms", Value: "1h"}}}
+	}
+	var creations, alterations []proto.Message
+	for i := range 50 {
+		creations = append(creations, &proto.CreateTopicRequest{Name: fmt.Sprint("own", i), Partitions: 1},
+			&proto.CreateTopicRequest{Name: fmt.Sprint("other", i), Partitions: 1})
+		alterations = append(alterations, alter("own", i))
+	}
+	s.wantProblems(s.batchOf(creations))
+	b := s.batchOf(alterations)
+	for i := range alterations {
+		if err := s.Admin(alter("other", i)).Err; err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.wantProblems(b)
 }

@@ -26,13 +26,13 @@ type BatchItem struct {
 	Request proto.Message
 }
 
-// Parts returns the metadata epoch that the client has seen, and the single requests.
-func (b *Batch) Parts() (seen uint64, requests []any) {
+// Parts returns the single requests.
+func (b *Batch) Parts() (requests []any) {
 	for _, item := range b.Items {
 		requests = append(requests, item.Request)
 	}
 	if b.Access != nil {
 		requests = append(requests, b.Access)
 	}
-	return b.MetadataEpoch, requests
+	return requests
 }

@@ -13,7 +13,7 @@ import (
 
 // APPLY_CHANGES is served in two steps. The partitions first count the harm of each risky item, and check each new
 // filter. In one turn, the items are then planned on a copy of the state, and their commands are proposed as one
-// cluster.Batch. The batch's guard ensures that no other request has changed its topics and groups meanwhile.
+// cluster.Batch. The batch's basis ensures that no other request has changed its topics and groups meanwhile.
 
 // problemTextBytesMax limits the error texts in one response.
 const problemTextBytesMax = 1 << 20
@@ -132,10 +132,12 @@ func (s *Service) unconfirmedRisks(request proto.Message) (risky riskyChange) {
 // decide proposes the batch, or responds with its problems.
 func (b *batch) decide() *proto.Error {
 	s := b.service
-	if err := s.decider.checkGuard(b.body); err != nil {
+	basis := s.state.BasisOf(b.body.MetadataEpoch, b.body.Parts())
+	if err := s.state.CheckBasis(&basis); err != nil {
 		return err
 	}
 	command := b.plan()
+	command.Basis = basis
 	if size := len(cluster.AppendCommand(nil, command)); size > proto.ChangesBytesMax {
 		return proto.ChangesTooLarge(size)
 	}

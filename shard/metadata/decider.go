@@ -30,8 +30,6 @@ type decider interface {
 	// finish publishes a change that all shards have applied, and responds to its request.
 	finish(c *change)
 
-	// checkGuard returns the STALE_EPOCH error with which proposing an admin request would fail, or nil.
-	checkGuard(request any) *proto.Error
 	// pending returns the changes that this node has proposed and that the state does not include.
 	pending() iter.Seq[*change]
 

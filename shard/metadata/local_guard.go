@@ -3,28 +3,22 @@ package metadata
 import (
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // localGuard is a single broker's version of cluster.Guard. It lets a client read the state and change it without
-// undoing another client's change. It records every admin request, but checks only changes of topics and batches.
+// undoing another client's change. It records every admin request, but checks only changes of topics.
 // It isn't stored, because no request outlasts a restart. A collision only makes a client retry.
 type localGuard struct {
-	slots   [256]uint64 // the metadata epoch of the last change of each slot's subjects
-	startup uint64      // the epoch at startup; a batch can be based on an earlier one
+	slots [256]uint64 // the metadata epoch of the last change of each slot's subjects
 }
 
 // check returns an error if a request is based on an epoch before the last change of one of its subjects. newest is
 // the epoch of the last change that was proposed.
 func (g *localGuard) check(request any, subjects *cluster.Guard, newest uint64) *proto.Error {
-	var last uint64
-	switch request.(type) {
-	case *proto.AlterTopicRequest:
-	case *mail.Batch:
-		last = g.startup
-	default:
+	if _, altersTopic := request.(*proto.AlterTopicRequest); !altersTopic {
 		return nil
 	}
+	var last uint64
 	for _, slot := range subjects.Slots {
 		last = max(last, min(g.slots[slot], newest)) // that change may have failed before it got its epoch
 	}

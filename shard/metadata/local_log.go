@@ -24,7 +24,8 @@ func (l localLog) admit(r mail.Request) { l.service.handle(&r) }
 
 func (l localLog) propose(c *change) *proto.Error {
 	core.Assert(len(c.followUps) == 0, "only a cluster has operations of several commands")
-	if err := l.checkGuard(c.request.Body); err != nil {
+	subjects := l.service.state.SubjectsOf(c.request.Body)
+	if err := l.guard.check(c.request.Body, subjects, l.newestEpoch()); err != nil {
 		return err
 	}
 	next, err := l.service.append(cluster.AppendCommand(nil, c.command), allowedOnFullDisk(c.command))
@@ -33,12 +34,8 @@ func (l localLog) propose(c *change) *proto.Error {
 	}
 	c.next = next
 	l.service.queued.Push(c)
-	l.guard.record(l.service.state.SubjectsOf(c.request.Body), l.newestEpoch())
+	l.guard.record(subjects, l.newestEpoch())
 	return nil
-}
-
-func (l localLog) checkGuard(request any) *proto.Error {
-	return l.guard.check(request, l.service.state.SubjectsOf(request), l.newestEpoch())
 }
 
 // newestEpoch returns the epoch after the queued commands. Each raises the epoch by one when it is applied.
@@ -122,7 +119,6 @@ func (l localLog) pending() iter.Seq[*change] {
 // which never needs a downgrade.
 func (l localLog) boot() error {
 	s := l.service
-	l.guard.startup = s.state.Epoch()
 	if s.Migrating() {
 		return l.proposeRaise()
 	}

@@ -48,10 +48,6 @@ func (rn *raftNode) propose(c *change) *proto.Error {
 	return nil
 }
 
-func (rn *raftNode) checkGuard(request any) *proto.Error {
-	return rn.service.state.CheckGuard(rn.service.state.GuardOf(request))
-}
-
 func (rn *raftNode) pending() iter.Seq[*change] {
 	var changes []*change
 	for _, token := range slices.Sorted(maps.Keys(rn.proposed)) {
