@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -15,13 +16,21 @@ func (m *Metadata) dependentReplicas() (replicas int) {
 	if m.featureLevel < core.LevelSafeguards {
 		return 0
 	}
-	for name, topic := range m.byName.all {
-		// An even factor survives no more failures than the odd one below it.
-		if odd := (topic.Replicas - 1) | 1; odd > core.FactorAuto && !core.IsCoordinatorTopic(name) {
-			replicas = max(replicas, odd)
-		}
-	}
+	replicas, _, _ = m.highFactors.floor(math.MaxInt)
 	return replicas
+}
+
+// countFactor adds a topic to m.highFactors (sign 1) or subtracts it (sign -1).
+func (m *Metadata) countFactor(topic *core.Topic, sign int) {
+	odd := (topic.Replicas - 1) | 1 // an even factor survives no more failures than the odd one below it
+	if odd <= core.FactorAuto || core.IsCoordinatorTopic(topic.Name) {
+		return
+	}
+	if count := m.highFactors.value(odd) + sign; count > 0 {
+		m.highFactors = m.highFactors.with(odd, count)
+	} else {
+		m.highFactors = m.highFactors.without(odd)
+	}
 }
 
 // adjustCoordinatorTopics derives the replication factor of core.CoordinatorTopics again. The

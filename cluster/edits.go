@@ -34,7 +34,7 @@ func newEdits() edits {
 }
 
 func (e *edits) record(id subjectID, epoch uint64) {
-	if _, known := e.recent.get(id); !known && e.recent.size == editsPerGeneration {
+	if _, known := e.recent.get(id); !known && e.recent.size >= editsPerGeneration {
 		for _, forgotten := range e.older.all {
 			e.since = max(e.since, forgotten)
 		}

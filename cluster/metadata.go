@@ -54,6 +54,8 @@ type Metadata struct {
 	edits        edits
 	footprint    footprint
 	tieredTopics int
+	tieredByOwn  int            // topics for which tieredByOwnSetting is true
+	highFactors  tree[int, int] // the number of topics with each odd factor above core.FactorAuto
 	remote       Remote
 	changed      uint64 // the epoch of the last command that needs an upload, or 0; it is not stored
 	layoutEpoch  uint64 // see LayoutEpoch; it is not stored
@@ -120,6 +122,7 @@ func NewMetadata(o Options) *Metadata {
 		pins:        tree[core.PartitionID, []core.NodeID]{compare: cmp.Compare[core.PartitionID]},
 		deadLetters: tree[string, int]{compare: strings.Compare},
 		queueGroups: tree[string, *core.QueueGroup]{compare: strings.Compare},
+		highFactors: tree[int, int]{compare: cmp.Compare[int]},
 		edits:       newEdits(),
 		ids:         partitionIDs{next: core.PartitionIDFirst},
 	}

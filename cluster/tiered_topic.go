@@ -12,6 +12,10 @@ const keyTiered = "remote.storage.enable"
 // countTopic adds a topic to the totals (sign 1) or subtracts it (sign -1).
 func (m *Metadata) countTopic(topic *core.Topic, sign int) {
 	m.footprint.add(topic, sign)
+	m.countFactor(topic, sign)
+	if tieredByOwnSetting(topic) {
+		m.tieredByOwn += sign
+	}
 	if topic.Config.Remote.Enabled && !core.TopicReserved(topic.Name) {
 		m.tieredTopics += sign
 	}
@@ -39,11 +43,8 @@ func (m *Metadata) tierDeadLetterTopics(source *core.Topic, change *Change) {
 
 // tierGroupDeadLetterTopic tiers a queue group's new dead-letter topic if any topic is tiered.
 func (m *Metadata) tierGroupDeadLetterTopic(name string, change *Change) {
-	for _, topic := range m.byName.all {
-		if tieredByOwnSetting(topic) {
-			m.tierUnlessSet(name, change)
-			return
-		}
+	if m.tieredByOwn > 0 {
+		m.tierUnlessSet(name, change)
 	}
 }
 

@@ -3,7 +3,6 @@ package access
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -130,10 +129,16 @@ type draft struct {
 	alteration *Alteration
 	copied     map[*Entry]bool
 	wanted     map[ACL]bool // the ACLs to add (true) and to remove (false)
+
+	// These indexes keep a deletion from scanning the whole draft.
+	newAllows map[string][]ACL    // by principal, since its last deletion
+	deleted   map[string]bool     // the principals whose stored allows are already in wanted
+	holders   map[string][]string // the principals that have had each role; nil until a role is deleted
 }
 
 func (p *Policy) newDraft(a *Alteration) *draft {
-	d := &draft{Policy: *p, alteration: a, copied: make(map[*Entry]bool), wanted: make(map[ACL]bool)}
+	d := &draft{Policy: *p, alteration: a, copied: make(map[*Entry]bool), wanted: make(map[ACL]bool),
+		newAllows: make(map[string][]ACL), deleted: make(map[string]bool)}
 	d.entries = slices.Clone(p.entries)
 	return d
 }
@@ -253,16 +258,22 @@ func (d *draft) changeACL(c *proto.AccessChange) *proto.Error {
 		return invalid("%s", problem)
 	}
 	d.wanted[*c.ACL] = c.Op == proto.AccessOpAddACL
+	if principal := PrincipalOf(c.ACL.Principal); c.Op == proto.AccessOpAddACL && !c.ACL.Deny {
+		d.newAllows[principal] = append(d.newAllows[principal], *c.ACL)
+	}
 	return nil
 }
 
 // removeAllows keeps a later principal with the same name from inheriting a deleted one's access.
 func (d *draft) removeAllows(principal string) {
-	for a := range d.wanted {
-		if !a.Deny && strings.EqualFold(a.Principal, principal) && PrincipalOf(a.Principal) == principal {
-			d.wanted[a] = false
-		}
+	for _, a := range d.newAllows[principal] {
+		d.wanted[a] = false
 	}
+	delete(d.newAllows, principal)
+	if d.deleted[principal] {
+		return
+	}
+	d.deleted[principal] = true
 	for _, a := range sortedACLs(d.acls.of(principal)) {
 		if !a.Deny {
 			d.wanted[a] = false
@@ -271,12 +282,21 @@ func (d *draft) removeAllows(principal string) {
 }
 
 func (d *draft) unassignAll(role string) {
-	for _, e := range d.entries {
-		if i := slices.Index(e.Roles, role); i >= 0 {
-			e = d.edit(e.Name)
-			e.Roles = slices.Delete(e.Roles, i, i+1)
+	if d.holders == nil {
+		d.holders = make(map[string][]string)
+		for _, e := range d.entries {
+			for _, held := range e.Roles {
+				d.holders[held] = append(d.holders[held], e.Name)
+			}
 		}
 	}
+	for _, name := range d.holders[role] {
+		if e := d.Entry(name); e != nil && slices.Contains(e.Roles, role) {
+			e = d.edit(name)
+			e.Roles = slices.DeleteFunc(e.Roles, func(held string) bool { return held == role })
+		}
+	}
+	delete(d.holders, role)
 }
 
 func (d *draft) changeGrant(e *Entry, c *proto.AccessChange) *proto.Error {
@@ -325,6 +345,9 @@ func (d *draft) changeRole(e *Entry, c *proto.AccessChange) *proto.Error {
 		return invalid("%s has reached the limit of %d roles", e.Name, rolesMax)
 	default:
 		e.Roles = slices.Insert(e.Roles, i, c.Role)
+		if d.holders != nil {
+			d.holders[c.Role] = append(d.holders[c.Role], e.Name)
+		}
 	}
 	return nil
 }
