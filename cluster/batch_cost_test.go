@@ -3,9 +3,11 @@ package cluster
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 func numberedTopicID(n int) core.TopicID { return core.TopicID{0: 1, 1: byte(n >> 8), 2: byte(n)} }
@@ -56,5 +58,39 @@ func TestABatchDerivesTheSameStateAsItsCommands(t *testing.T) {
 		if !bytes.Equal(m.AppendSnapshot(nil), batched.AppendSnapshot(nil)) {
 			t.Error("the snapshots differ")
 		}
+	}
+}
+
+// placeQueues creates topics that have a dead-letter topic. It returns their placements, and how often planning them
+// has compared partition IDs.
+func placeQueues(t *testing.T, topics int, recent *RecentLoad) (placements []Placement, comparisons int) {
+	m, rules := newestCluster(t, 5), Rules{Node: 1, Recent: recent}
+	createPlaced(t, m, "dead", 1, 1, 3)
+	compare := m.ranges.compare
+	for i := range topics {
+		planning := m.Clone()
+		planning.ranges.compare = func(a, b core.PartitionID) int {
+			comparisons++
+			return compare(a, b)
+		}
+		c, err := planning.PlanCreate(&proto.CreateTopicRequest{Name: fmt.Sprint("t", i), Partitions: uint32(1 + i%40),
+			Configs: []proto.TopicConfig{{Key: "dead.letter.topic", Value: "dead"}}}, numberedTopicID(i), rules)
+		if err != nil {
+			t.Fatal(err)
+		}
+		applyAll(t, m, c)
+		placements = append(placements, c.Placement)
+	}
+	return placements, comparisons
+}
+
+func TestThePlacementsOfABatchLookUpEachPartitionOnce(t *testing.T) {
+	const topics, partitions, treeDepthMax = 200, 4100, 10
+	shared, comparisons := placeQueues(t, topics, new(RecentLoad))
+	if comparisons > partitions*treeDepthMax {
+		t.Errorf("placing %d partitions took %d comparisons, want at most %d for each", partitions, comparisons, treeDepthMax)
+	}
+	if single, _ := placeQueues(t, topics, nil); !reflect.DeepEqual(shared, single) {
+		t.Error("the placements differ from those of single requests")
 	}
 }

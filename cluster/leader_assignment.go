@@ -208,6 +208,11 @@ func (m *Metadata) setTransition(id core.PartitionID, base, target []core.NodeID
 	} else {
 		m.transitions = m.transitions.with(id, transition{base, target})
 	}
+	if target == nil {
+		m.moving = m.moving.without(id)
+	} else {
+		m.moving = m.moving.with(id, struct{}{})
+	}
 }
 
 // partitionsChange applies a set of changes to partitions, which may belong to different topics.

@@ -37,6 +37,7 @@ type Metadata struct {
 	ranges       tree[core.PartitionID, partitionRange] // by first id
 	deadLetters  tree[string, int]                      // by name
 	transitions  tree[core.PartitionID, transition]
+	moving       tree[core.PartitionID, struct{}] // the transitions that have a target
 	pins         tree[core.PartitionID, []core.NodeID]
 	queueGroups  tree[string, *core.QueueGroup] // those with settings
 	defaults     *clusterDefaults               // nil: each node has its own
@@ -119,6 +120,7 @@ func NewMetadata(o Options) *Metadata {
 			partitionRange]{compare: cmp.Compare[core.PartitionID]},
 		transitions: tree[core.PartitionID, transition]{
 			compare: cmp.Compare[core.PartitionID]},
+		moving:      tree[core.PartitionID, struct{}]{compare: cmp.Compare[core.PartitionID]},
 		pins:        tree[core.PartitionID, []core.NodeID]{compare: cmp.Compare[core.PartitionID]},
 		deadLetters: tree[string, int]{compare: strings.Compare},
 		queueGroups: tree[string, *core.QueueGroup]{compare: strings.Compare},

@@ -77,10 +77,14 @@ func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placem
 // better than omitting a replica: a partition with three replicas tolerates the loss of one, and a
 // partition with two does not.
 func (m *Metadata) Place(partitions, replicas int, config *core.TopicConfig, c Conditions) (Placement, *proto.Error) {
-	p, shards := m.planner(c), m.newShardPlacer()
+	recent := cmp.Or(c.Recent, new(RecentLoad))
+	recent.update(m)
+	p, shards := m.planner(c), m.newShardPlacer(recent)
 	p.leaderRacks = config.LeaderRacks
 	if config.Queue.DeadLetterTopic != "" {
-		p.countQueueLeaders()
+		for at := range p.nodes {
+			p.nodes[at].queueLeaders = recent.queueLeaders[at]
+		}
 	}
 	p.reserveRunning()
 	p.markCrowded()
@@ -115,19 +119,6 @@ func (m *Metadata) Place(partitions, replicas int, config *core.TopicConfig, c C
 		placed[i] = Replicas{Leader: p.nodes[leader].ID, Voters: p.ids(chosen)}
 	}
 	return shards.arrange(placed), nil
-}
-
-// countQueueLeaders counts the recent partitions of topics that have a dead-letter topic. Most dead-letter topics are idle,
-// so nodes that lead equally many partitions can still lead unequally many queues.
-func (p *planner) countQueueLeaders() {
-	end := p.m.ids.at(p.m.featureLevel).next
-	for id := max(end-recentPartitions, core.PartitionIDStriped); id < end; id++ {
-		if topic, number, state := p.m.Partition(id); state == PartitionLive && topic.Config.Queue.DeadLetterTopic != "" {
-			if at, known := p.m.nodeAt(topic.Partitions[number].Leader); known {
-				p.nodes[at].queueLeaders++
-			}
-		}
-	}
 }
 
 // countProposed keeps topics that are created at the same time from all choosing the same nodes. A proposal

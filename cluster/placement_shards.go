@@ -7,10 +7,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// recentPartitions is how many of the newest partitions a placement counts. Counting all of them
-// would make creating a topic slow in a large cluster.
-const recentPartitions = 2048
-
 // shardPlacer spreads new partitions over the shards of their nodes. Nodes and shards are both
 // assigned round-robin, so without it, three nodes with 24 shards would each lead on only 8 of them.
 //
@@ -25,32 +21,15 @@ type shardPlacer struct {
 	replicas, leaders shardLoad
 }
 
-func (m *Metadata) newShardPlacer() shardPlacer {
-	s := shardPlacer{m: m, first: m.ids.at(m.featureLevel).next, replicas: m.newShardLoad(),
-		leaders: m.newShardLoad()}
+func (m *Metadata) newShardPlacer(recent *RecentLoad) shardPlacer {
+	s := shardPlacer{m: m, first: m.ids.at(m.featureLevel).next, replicas: recent.replicas, leaders: recent.leaders}
 	for _, counts := range s.leaders {
 		s.stripe = max(s.stripe, len(counts))
 	}
 	if s.stripe <= 1 {
 		return shardPlacer{}
 	}
-	for id := max(s.first-recentPartitions, core.PartitionIDStriped); id < s.first; id++ {
-		if topic, number, state := m.Partition(id); state == PartitionLive {
-			p := &topic.Partitions[number]
-			s.add(s.leaders, id, p.Leader)
-			s.add(s.replicas, id, p.Voters...)
-		}
-	}
 	return s
-}
-
-// add counts a partition on its shard of each of the nodes.
-func (s *shardPlacer) add(load shardLoad, id core.PartitionID, nodes ...core.NodeID) {
-	for _, node := range nodes {
-		if at, known := s.m.nodeAt(node); known {
-			load.add(at, id, 1)
-		}
-	}
 }
 
 // sum returns the total load of a partition's shard on the nodes, which must be registered.

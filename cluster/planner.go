@@ -17,8 +17,9 @@ type Conditions struct {
 	Usage Usage
 	// Weights are the loads to balance. If they are nil, they are derived from Usage.
 	Weights Weights
-	// Proposed is Rules.Proposed. Only Place uses it.
+	// Proposed and Recent come from Rules. Only Place uses them.
 	Proposed []Placement
+	Recent   *RecentLoad
 	// reported has the placement that Usage describes. Only a forecast sets it.
 	reported *Metadata
 }
@@ -64,7 +65,7 @@ type candidate struct {
 	proposed int  // replicas in Conditions.Proposed
 	crowded  bool // it has much more load than the others, or little disk space
 
-	queueLeaders int // see countQueueLeaders
+	queueLeaders int // see RecentLoad
 }
 
 func (m *Metadata) planner(c Conditions) *planner {
@@ -114,11 +115,9 @@ func (p *planner) usage(id core.PartitionID, a *LeaderAssignment) ReplicaUsage {
 // reserveRunning takes the space for the copies that are in progress. Unlike measure, it doesn't visit
 // every partition.
 func (p *planner) reserveRunning() {
-	for id, t := range p.m.transitions.all {
-		if t.target != nil {
-			a, _ := p.m.LeaderAssignment(id)
-			p.reserve(id, &a)
-		}
+	for id := range p.m.moving.all {
+		a, _ := p.m.LeaderAssignment(id)
+		p.reserve(id, &a)
 	}
 }
 

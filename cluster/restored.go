@@ -19,7 +19,8 @@ func (m *Metadata) RestoredFor(clusterID string, node NodeRegister, now time.Tim
 	n.options.ClusterID = clusterID
 	n.nodes, n.retired, n.balancing, n.guards = nil, nil, false, nil
 	n.deleted = nil // a single broker starts every new partition in epoch 1
-	n.transitions = NewMetadata(n.options).transitions
+	empty := NewMetadata(n.options)
+	n.transitions, n.moving = empty.transitions, empty.moving
 	if !m.Clustered() && m.defaults != nil && m.defaults.config == n.options.Defaults {
 		n.defaults = nil // a single broker keeps following its configuration
 	}

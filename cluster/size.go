@@ -78,11 +78,25 @@ func (m *Metadata) Fits(c Command) *proto.Error {
 	}
 	after := m.Clone()
 	_ = after.apply(c, new(Change)) // a command that is rejected adds nothing
-	if err := after.checkGrowth(m, c); err != nil {
+	return after.checkSize(m, c)
+}
+
+// After returns a copy of the state with a command applied, or an error if the command is rejected or doesn't fit.
+func (m *Metadata) After(c Command) (*Metadata, *proto.Error) {
+	after := m.Clone()
+	if _, err := after.Apply(c); err != nil || sizeLimit(c) == 0 {
+		return after, err
+	}
+	return after, after.checkSize(m, c)
+}
+
+// checkSize is Fits for the state after a command.
+func (m *Metadata) checkSize(before *Metadata, c Command) *proto.Error {
+	if err := m.checkGrowth(before, c); err != nil {
 		return err
 	}
-	if after.sizeBytes() > max(settingsBytesMax, m.sizeBytes()) {
-		if size := len(after.AppendSnapshot(nil)); size > snapshotBytesMax {
+	if m.sizeBytes() > max(settingsBytesMax, before.sizeBytes()) {
+		if size := len(m.AppendSnapshot(nil)); size > snapshotBytesMax {
 			return tooLarge(size, snapshotBytesMax)
 		}
 	}

@@ -28,13 +28,15 @@ type Rules struct {
 	Usage Usage
 	// Proposed has the placements of the new topics that this node has proposed but not applied yet.
 	Proposed []Placement
+	// Recent is shared by the placements of a batch, or is nil.
+	Recent *RecentLoad
 	// Assignment has the nodes that the client chose for each new partition, or is nil.
 	Assignment [][]core.NodeID
 }
 
 // Conditions returns what this node knows about the others.
 func (r Rules) Conditions() Conditions {
-	return Conditions{Fit: r.Up, Avoid: r.Slow, Usage: r.Usage, Proposed: r.Proposed}
+	return Conditions{Fit: r.Up, Avoid: r.Slow, Usage: r.Usage, Proposed: r.Proposed, Recent: r.Recent}
 }
 
 // Up reports whether a node is alive, as far as this node knows.

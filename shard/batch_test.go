@@ -126,7 +126,7 @@ func TestALargeBatchIsNotStaleAfterChangesOfOtherTopics(t *testing.T) {
 		return &proto.AlterTopicRequest{Name: fmt.Sprint(prefix, i), Set: []proto.TopicConfig{{Key: "segment.ms", Value: "1h"}}}
 	}
 	var creations, alterations []proto.Message
-	for i := range 50 {
+	for i := range 200 {
 		creations = append(creations, &proto.CreateTopicRequest{Name: fmt.Sprint("own", i), Partitions: 1},
 			&proto.CreateTopicRequest{Name: fmt.Sprint("other", i), Partitions: 1})
 		alterations = append(alterations, alter("own", i))
@@ -139,4 +139,24 @@ func TestALargeBatchIsNotStaleAfterChangesOfOtherTopics(t *testing.T) {
 		}
 	}
 	s.wantProblems(b)
+}
+
+func TestABatchThatWouldTakeTooLongToPlanIsRejected(t *testing.T) {
+	s := newHarmScene(t, "")
+	repeat := func(count int, r proto.Message) []proto.Message { return slices.Repeat([]proto.Message{r}, count) }
+	for limit, requests := range map[uint64][]proto.Message{
+		5000:   repeat(5001, &proto.DeleteTopicRequest{Name: "missing"}),
+		1000:   repeat(1001, &proto.CreateTopicRequest{Name: "new", Partitions: 1}),
+		10_000: {&proto.CreateTopicRequest{Name: "new", Partitions: 10_000}, harmRequest("partitions=2", true, false)},
+	} {
+		b := s.batchOf(requests)
+		b.ValidateOnly = true
+		if err := s.Admin(b).Err; err == nil || err.Code != proto.CodeInvalidRequest || err.Limit != limit {
+			t.Errorf("the error is %v, want INVALID_REQUEST with the limit %d", err, limit)
+		}
+		b.Items = b.Items[:len(b.Items)-1]
+		if err := s.Admin(b).Err; err != nil {
+			t.Errorf("at the limit of %d, the error is %v, want none", limit, err)
+		}
+	}
 }

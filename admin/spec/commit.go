@@ -138,13 +138,16 @@ func (t Target) Run(ctx context.Context, step *Change) error {
 }
 
 // CreateTopicsFirst creates the new topics of a plan that is TooLarge, in several steps, and calls created after each.
-// A new plan then has only the remaining changes. It creates nothing if those would obviously be too large as well.
+// A new plan then has only the remaining changes. It creates nothing if those are too large as well.
 func (t Target) CreateTopicsFirst(ctx context.Context, p *Plan, created func([]Change) error) error {
 	creates := func(c Change) bool { return c.item.Op == proto.ChangeOpCreateTopic }
 	creations := slices.DeleteFunc(slices.Clone(p.Changes), func(c Change) bool { return !creates(c) })
-	remainder := proto.ApplyChangesRequest{Items: itemsOf(slices.DeleteFunc(slices.Clone(p.Changes), creates), true)}
-	if len(creations) == 0 || remainder.Size() > proto.ChangesBytesMax {
+	if len(creations) == 0 {
 		return p.TooLarge
+	}
+	remainder := itemsOf(slices.DeleteFunc(slices.Clone(p.Changes), creates), true)
+	if _, err := t.submit(ctx, pulsemq.Changes{Items: remainder, ValidateOnly: true}); err != nil {
+		return fmt.Errorf("validate the changes other than the new topics: %w", err)
 	}
 	return t.createTopics(ctx, creations, created)
 }

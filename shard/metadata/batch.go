@@ -36,6 +36,9 @@ type batch struct {
 }
 
 func (s *Service) startBatch(r *mail.Request, body *mail.Batch) *proto.Error {
+	if err := s.checkBatchLimits(body.Items); err != nil {
+		return err
+	}
 	b := &batch{service: s, request: *r, body: body, deadline: s.countDeadline(body.TimeoutMs), uncounted: body.Items}
 	if !body.CountOnly {
 		b.unchecked = body.Items

@@ -1,8 +1,6 @@
 package metadata
 
 import (
-	"cmp"
-
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
@@ -15,13 +13,13 @@ type draft struct {
 	service *Service
 	state   *cluster.Metadata
 	rules   cluster.Rules
-	usage   topicUsage
+	usage   *topicUsage
 	batch   cluster.Batch
 }
 
 func (s *Service) newDraft(quota *mail.Quota) *draft {
 	d := &draft{service: s, state: s.state.Clone(), rules: s.shard.Options.Rules, usage: s.usageOf(quota)}
-	d.rules.Proposed = s.proposedPlacements()
+	d.rules.Proposed, d.rules.Recent = s.proposedPlacements(), new(cluster.RecentLoad)
 	return d
 }
 
@@ -43,7 +41,7 @@ func (d *draft) add(request any) *proto.Error {
 	case *proto.DeleteTopicRequest:
 		err := d.apply(d.state.PlanDelete(r))
 		if err == nil {
-			delete(d.usage.partitions, r.Name)
+			d.usage.remove(r.Name)
 		}
 		return err
 	case *proto.AlterQueueRequest:
@@ -76,9 +74,8 @@ func (d *draft) apply(command cluster.Command, failure *proto.Error) *proto.Erro
 	if failure != nil {
 		return failure
 	}
-	after := d.state.Clone()
-	_, rejection := after.Apply(command)
-	if err := cmp.Or(rejection, d.state.Fits(command)); err != nil {
+	after, err := d.state.After(command)
+	if err != nil {
 		return err
 	}
 	d.state, d.batch.Commands = after, append(d.batch.Commands, command)

@@ -11,20 +11,18 @@ import (
 type topicUsage struct {
 	quota      *mail.Quota
 	partitions map[string]int // of each topic in the quota's scope
+	total      int            // of partitions
 }
 
 // check rejects giving a topic the specified number of partitions if that exceeds the quota. A change
 // that adds nothing is always allowed.
-func (u topicUsage) check(name string, partitions uint32) *proto.Error {
+func (u *topicUsage) check(name string, partitions uint32) *proto.Error {
 	quota, usage := u.quota, u.partitions
 	if quota == nil || core.TopicReserved(name) {
 		return nil
 	}
 	before, exists := usage[name]
-	total := int(partitions) - before
-	for _, count := range usage {
-		total += count
-	}
+	total := u.total + int(partitions) - before
 	switch {
 	case quota.Topics > 0 && !exists && len(usage) >= quota.Topics:
 		return proto.CodeInvalidRequest.Errorf(
@@ -39,19 +37,27 @@ func (u topicUsage) check(name string, partitions uint32) *proto.Error {
 }
 
 // count records that a topic has at least a number of partitions.
-func (u topicUsage) count(name string, partitions int) {
+func (u *topicUsage) count(name string, partitions int) {
 	if u.quota != nil && !core.TopicReserved(name) && u.quota.TopicScope.Contains(name) {
-		u.partitions[name] = max(u.partitions[name], partitions)
+		added := max(0, partitions-u.partitions[name])
+		u.partitions[name] += added
+		u.total += added
 	}
+}
+
+// remove records that a topic is deleted.
+func (u *topicUsage) remove(name string) {
+	u.total -= u.partitions[name]
+	delete(u.partitions, name)
 }
 
 // usageOf returns the usage of a quota, which may be nil. It includes the changes that this node has
 // accepted but not applied yet.
-func (s *Service) usageOf(quota *mail.Quota) topicUsage {
+func (s *Service) usageOf(quota *mail.Quota) *topicUsage {
 	if quota == nil {
-		return topicUsage{}
+		return new(topicUsage)
 	}
-	view, usage := s.state.View(), topicUsage{quota, map[string]int{}}
+	view, usage := s.state.View(), &topicUsage{quota: quota, partitions: map[string]int{}}
 	view.TopicsAfter("", func(t *core.Topic) bool {
 		usage.count(t.Name, len(t.Partitions))
 		return true

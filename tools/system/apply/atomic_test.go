@@ -265,3 +265,20 @@ func TestAPlanThatIsTooLargeCreatesItsTopicsFirst(t *testing.T) {
 	ctl.Run("apply -f " + file)
 	ctl.Run("diff -f " + file)
 }
+
+func TestAPlanWithTooManyItemsCreatesItsTopicsFirst(t *testing.T) {
+	ctl := processtest.Pulsectl(t, adminSocket(processtest.Start(t)))
+	section := func(name string, entries int, entry string) string {
+		text := name + ":\n"
+		for i := range entries {
+			text += fmt.Sprintf("  n%d: %s\n", i, entry)
+		}
+		return text
+	}
+	topics := section("topics", 1001, "{partitions: 1}")
+	ctl.Expect("apply -f "+writeFile(t, topics+section("groups", 5001, "{config: {max.rate: 5}}")), "1 5001 changes of topics and groups")
+	ctl.Expect("topic describe n0", "1 n0")
+	file := writeFile(t, topics+section("groups", 1, "{config: {max.rate: 5}}"))
+	ctl.Run("apply -f " + file)
+	ctl.Run("diff -f " + file)
+}
