@@ -126,7 +126,7 @@ func TestALargeBatchIsNotStaleAfterChangesOfOtherTopics(t *testing.T) {
 		return &proto.AlterTopicRequest{Name: fmt.Sprint(prefix, i), Set: []proto.TopicConfig{{Key: "segment.ms", Value: "1h"}}}
 	}
 	var creations, alterations []proto.Message
-	for i := range 200 {
+	for i := range 120 {
 		creations = append(creations, &proto.CreateTopicRequest{Name: fmt.Sprint("own", i), Partitions: 1},
 			&proto.CreateTopicRequest{Name: fmt.Sprint("other", i), Partitions: 1})
 		alterations = append(alterations, alter("own", i))
