@@ -94,3 +94,18 @@ func TestThePlacementsOfABatchLookUpEachPartitionOnce(t *testing.T) {
 		t.Error("the placements differ from those of single requests")
 	}
 }
+
+func TestTieringATopicVisitsNoQueueGroup(t *testing.T) {
+	m, tiered := newestCluster(t, 1), []Setting{{keyTiered, "true"}}
+	used, unused := createPlaced(t, m, "used", 1, 1, 1), createPlaced(t, m, "unused", 2, 1, 1)
+	applyAll(t, m, &QueueAlter{"g", []Setting{{"dead.letter.topic", "unused"}}}, &QueueAlter{"g", []Setting{{"dead.letter.topic", "used"}}})
+	m = restored(t, m)
+	m.queueGroups = m.queueGroups.with("other", nil) // visiting it panics
+	for i := range 2 {
+		applyAll(t, m, &TopicCreate{Topic: numberedTopicID(i), Name: fmt.Sprint("t", i), Partitions: 1, Overrides: tiered})
+		if !tieredByOwnSetting(m.byID.value(used.ID)) || tieredByOwnSetting(m.byID.value(unused.ID)) {
+			t.Errorf("after tiered topic %d, want only the group's current dead-letter topic to be tiered", i)
+		}
+		applyAll(t, m, &TopicAlter{Topic: used.ID, Unset: []string{keyTiered}})
+	}
+}

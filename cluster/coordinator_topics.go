@@ -23,13 +23,8 @@ func (m *Metadata) dependentReplicas() (replicas int) {
 // countFactor adds a topic to m.highFactors (sign 1) or subtracts it (sign -1).
 func (m *Metadata) countFactor(topic *core.Topic, sign int) {
 	odd := (topic.Replicas - 1) | 1 // an even factor survives no more failures than the odd one below it
-	if odd <= core.FactorAuto || core.IsCoordinatorTopic(topic.Name) {
-		return
-	}
-	if count := m.highFactors.value(odd) + sign; count > 0 {
-		m.highFactors = m.highFactors.with(odd, count)
-	} else {
-		m.highFactors = m.highFactors.without(odd)
+	if odd > core.FactorAuto && !core.IsCoordinatorTopic(topic.Name) {
+		m.highFactors = withCount(m.highFactors, odd, sign)
 	}
 }
 

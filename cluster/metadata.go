@@ -37,7 +37,6 @@ type Metadata struct {
 	ranges       tree[core.PartitionID, partitionRange] // by first id
 	deadLetters  tree[string, int]                      // by name
 	transitions  tree[core.PartitionID, transition]
-	moving       tree[core.PartitionID, struct{}] // the transitions that have a target
 	pins         tree[core.PartitionID, []core.NodeID]
 	queueGroups  tree[string, *core.QueueGroup] // those with settings
 	defaults     *clusterDefaults               // nil: each node has its own
@@ -55,8 +54,6 @@ type Metadata struct {
 	edits        edits
 	footprint    footprint
 	tieredTopics int
-	tieredByOwn  int            // topics for which tieredByOwnSetting is true
-	highFactors  tree[int, int] // the number of topics with each odd factor above core.FactorAuto
 	remote       Remote
 	changed      uint64 // the epoch of the last command that needs an upload, or 0; it is not stored
 	layoutEpoch  uint64 // see LayoutEpoch; it is not stored
@@ -64,6 +61,13 @@ type Metadata struct {
 	leadersEpoch uint64 // see core.View; it is not stored
 	// restoredEpoch is the highest leader epoch that a restore from the bucket has set, or 0.
 	restoredEpoch core.LeaderEpoch
+
+	// These are derived from the other fields, so that a command need not scan them.
+	moving          tree[core.PartitionID, struct{}] // the transitions that have a target
+	highFactors     tree[int, int]                   // the number of topics with each odd factor above core.FactorAuto
+	tieredByOwn     int                              // the number of topics for which tieredByOwnSetting is true
+	groupTargets    tree[string, int]                // the number of queue groups with each own dead-letter topic
+	untieredTargets tree[string, struct{}]           // those of these topics that don't set remote.storage.enable
 
 	view         *view
 	configErrors core.ConfigErrors
@@ -120,13 +124,16 @@ func NewMetadata(o Options) *Metadata {
 			partitionRange]{compare: cmp.Compare[core.PartitionID]},
 		transitions: tree[core.PartitionID, transition]{
 			compare: cmp.Compare[core.PartitionID]},
-		moving:      tree[core.PartitionID, struct{}]{compare: cmp.Compare[core.PartitionID]},
 		pins:        tree[core.PartitionID, []core.NodeID]{compare: cmp.Compare[core.PartitionID]},
 		deadLetters: tree[string, int]{compare: strings.Compare},
 		queueGroups: tree[string, *core.QueueGroup]{compare: strings.Compare},
-		highFactors: tree[int, int]{compare: cmp.Compare[int]},
 		edits:       newEdits(),
 		ids:         partitionIDs{next: core.PartitionIDFirst},
+
+		moving:          tree[core.PartitionID, struct{}]{compare: cmp.Compare[core.PartitionID]},
+		highFactors:     tree[int, int]{compare: cmp.Compare[int]},
+		groupTargets:    tree[string, int]{compare: strings.Compare},
+		untieredTargets: tree[string, struct{}]{compare: strings.Compare},
 	}
 }
 
@@ -406,6 +413,7 @@ func (m *Metadata) topicPut(topic *core.Topic, deadLetter string) {
 	}
 	m.countTopic(topic, 1)
 	m.byName, m.byID = m.byName.with(topic.Name, topic), m.byID.with(topic.ID, topic)
+	m.updateUntieredTarget(topic.Name)
 }
 
 // partitionsAdd adds count partitions to a topic that is not shared yet. Without a placement, the

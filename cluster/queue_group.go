@@ -117,6 +117,8 @@ func (m *Metadata) queueAlter(c *QueueAlter, change *Change) *proto.Error {
 	}
 	m.recordFormerSources(core.AnyTopic, oldTarget, target)
 	m.deadLetterMoved(oldTarget, target)
+	m.countGroupTarget(oldTarget, -1)
+	m.countGroupTarget(target, 1)
 	if newTarget {
 		m.tierGroupDeadLetterTopic(target, change)
 	}

@@ -36,8 +36,29 @@ func (m *Metadata) tierDeadLetterTopics(source *core.Topic, change *Change) {
 		return
 	}
 	m.tierUnlessSet(source.Config.Queue.DeadLetterTopic, change)
-	for _, g := range m.queueGroups.all {
-		m.tierUnlessSet(g.Config.Retry.OwnDeadLetterTopic(), change)
+	for name := range m.untieredTargets.all {
+		m.tierUnlessSet(name, change)
+	}
+}
+
+// countGroupTarget adds a queue group's own dead-letter topic to m.groupTargets (sign 1) or subtracts it (sign -1).
+func (m *Metadata) countGroupTarget(name string, sign int) {
+	if name != "" {
+		m.groupTargets = withCount(m.groupTargets, name, sign)
+		m.updateUntieredTarget(name)
+	}
+}
+
+// updateUntieredTarget brings a topic's entry in m.untieredTargets up to date.
+func (m *Metadata) updateUntieredTarget(name string) {
+	m.untieredTargets = m.untieredTargets.without(name)
+	if m.groupTargets.value(name) == 0 {
+		return
+	}
+	if topic, exists := m.byName.get(name); exists {
+		if _, own := topic.Overrides[keyTiered]; !own {
+			m.untieredTargets = m.untieredTargets.with(name, struct{}{})
+		}
 	}
 }
 

@@ -116,6 +116,14 @@ func (t tree[K, V]) without(key K) tree[K, V] {
 	return t
 }
 
+// withCount returns a tree of counts with a number added to one of them. A count of 0 has no entry.
+func withCount[K any](t tree[K, int], key K, added int) tree[K, int] {
+	if count := t.value(key) + added; count != 0 {
+		return t.with(key, count)
+	}
+	return t.without(key)
+}
+
 func (t tree[K, V]) remove(b *branch[K, V], key K) *branch[K, V] {
 	copied := *b
 	switch c := t.compare(key, b.key); {
