@@ -15,7 +15,8 @@ doc: |-
   Send a request with `validate_only` and no items to get the metadata epoch. Then read the cluster's state, and send the
   changes with that epoch. After STALE_EPOCH, start over instead of resending them.
 
-  The request and its stored form can each have 1 MiB. A larger one returns INVALID_REQUEST with a limit.
+  The request and its stored form can each have 1 MiB. It can have 5,000 changes of topics and groups, and add 1,000 topics and
+  10,000 partitions. A larger one returns INVALID_REQUEST with a limit.
 enums:
   - name: change_op
     type: u8
@@ -34,7 +35,7 @@ request:
   doc: Lists the changes.
   fields:
     - {name: items, type: '[]change_item', doc: 'The changes, in order.'}
-    - {name: metadata_epoch, type: u64, doc: 'The metadata epoch from before the client read the state. If another request has since changed one of the topics, groups or principals, or a role of those principals, the request fails with STALE_EPOCH. 0 uses the current epoch.'}
+    - {name: metadata_epoch, type: u64, doc: 'The metadata epoch from before the client read the state. If another request has since changed one of the topics, groups or principals, or a role of those principals, the request fails with STALE_EPOCH. A change of only `mirror.*` settings counts only if the request changes one of those too. 0 uses the current epoch.'}
     - {name: validate_only, type: bool, doc: 'Return the problems without changing anything.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
 response:

@@ -175,8 +175,8 @@ var queues = []mutant{
 	{
 		Name:  "jobs-unknown-trim",
 		Rule:  "A mirror's trims don't count as losses, because its source's messages may have expired.",
-		Find:  "before > start && !l.options.Mirror {",
-		Put:   "before > start {",
+		Find:  "before > start && !l.options.Mirror &&",
+		Put:   "before > start &&",
 		Tests: []string{"TestAPromotedMirrorSkipsMessagesThatExpiredAtItsSource"},
 	},
 	{

@@ -46,7 +46,9 @@ class ApplyChangesRequest(Message):
     items: The changes, in order.
     metadata_epoch: The metadata epoch from before the client read the state. If another
         request has since changed one of the topics, groups or principals, or a role of
-        those principals, the request fails with STALE_EPOCH. 0 uses the current epoch.
+        those principals, the request fails with STALE_EPOCH. A change of only `mirror.*`
+        settings counts only if the request changes one of those too. 0 uses the current
+        epoch.
     validate_only: Return the problems without changing anything.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     """
