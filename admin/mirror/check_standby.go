@@ -231,7 +231,7 @@ func (c *check) compareScheduled(ctx context.Context, t *topic, at location) err
 
 // checkOnlyHere finds the scheduled messages of a mirror whose source has no schedule topic.
 func (c *check) checkOnlyHere(ctx context.Context, t *topic) error {
-	const advice = "In a failback, pulsectl mirror run removes them. To keep them, create them at the source first."
+	const advice = "Create those that you need at the source, and then run pulsectl mirror run once with --discard-scheduled."
 	here, err := c.scheduledAtDestination(ctx, t)
 	if err != nil {
 		return err

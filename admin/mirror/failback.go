@@ -13,6 +13,8 @@ type role struct {
 	demoted   bool     // the source starts no jobs, and delivers no scheduled messages
 	drained   []string // the groups that the demoted source holds
 	returning bool     // the source is a promoted copy of the destination's topic
+
+	copied copiedScheduled // what a returning source had of the destination's scheduled messages
 }
 
 // roleIn returns the role of a source with the given settings.
@@ -20,7 +22,11 @@ func roleIn(source map[string]string, sourceID, id pulsemq.TopicID) role {
 	if isMirrorOf(source, sourceID) {
 		return role{demoted: true, drained: core.ParseHeldGroups(source[keyHeld])}
 	}
-	return role{returning: source[keySource] == id.String()}
+	if source[keySource] != id.String() {
+		return role{}
+	}
+	_, copied := splitPromoted(source[keyPromoted])
+	return role{returning: true, copied: copied}
 }
 
 // roleOf returns the role that a topic's source had at its last check.

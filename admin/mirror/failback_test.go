@@ -37,6 +37,12 @@ func (s *fixture) setCron(name string) {
 	must(s.t, err)
 }
 
+func (s *fixture) deleteCron(name string) {
+	s.t.Helper()
+	_, err := s.admin.DeleteSchedule(s.ctx, "jobs", name)
+	must(s.t, err)
+}
+
 func (s *fixture) isPaused() bool {
 	entries, err := s.admin.QueueConfig(s.ctx, "workers")
 	must(s.t, err)
@@ -149,7 +155,8 @@ func TestAMirrorTakesOverOnlyUnusedTopics(t *testing.T) {
 	source.work(1, byName)
 	expectStatus(source, destination, "jobs", StateMissing, "")
 
-	m := runMirror(source, destination, Options{})
+	destination.wantKept(source, destination.pending())
+	m := runMirror(source, destination, Options{DiscardScheduled: true})
 	m.awaitState("delayed", StateSkipped, "ordinary topic")
 	m.awaitState("wider", StateSkipped, "2 partitions here")
 	awaitCopy(source, destination, "jobs", 2)

@@ -25,7 +25,7 @@ const lateRangesMax = 8
 // unknownEnd stands for the end of a partition that was unavailable during the promotion.
 const unknownEnd = "?"
 
-// promotedOffsets returns the value of keyPromoted for a topic.
+// promotedOffsets returns the partitions' ends for keyPromoted.
 func promotedOffsets(d *pulsemq.TopicDescription) string {
 	var sums [promotedOffsetsMax]int64
 	texts := make([]string, min(len(d.Partitions), promotedOffsetsMax))

@@ -26,6 +26,8 @@ type Options struct {
 	Replicas uint16
 	// KeepHistory keeps messages that the source has deleted, and never shortens the retention.
 	KeepHistory bool
+	// DiscardScheduled deletes the destination's own delayed messages and cron schedules, even if the source never had them.
+	DiscardScheduled bool
 	// Users makes the destination's users, passwords, roles, permissions and quotas match a PulseMQ source's.
 	Users bool
 	// UsersUndecided makes Run fail if it could copy users, because the operator has not said whether it should.

@@ -158,7 +158,7 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 			if err != nil {
 				return p, fmt.Errorf("the topics were promoted, but the source has late messages, which pulsectl mirror status lists: %w", err)
 			}
-			if ends := strings.Split(setting(&d, keyPromoted).Value, ","); len(ends) == len(d.Partitions) && int(key.number) < len(ends) {
+			if ends := strings.Split(storedIn(&d).promoted, ","); len(ends) == len(d.Partitions) && int(key.number) < len(ends) {
 				copied = max(copied, number(ends[key.number]))
 			}
 		}
@@ -267,6 +267,7 @@ func (p *Promotion) execute(ctx context.Context, m *Mirror) error {
 // makeWritable promotes one topic. It replaces the mirror's state with the partitions' ends.
 // The topic remembers --keep-history, because it may become a standby again.
 func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
+	copied := m.recordCopied(ctx, topic)
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	d, err := m.admin.DescribeTopic(ctx, topic)
@@ -292,7 +293,7 @@ func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 	} else if setting(&d, keyOwnSettings).Source == pulsemq.ConfigSourceTopic {
 		change.Unset = append(change.Unset, keyOwnSettings)
 	}
-	change.Set[keyPromoted] = promotedOffsets(&d)
+	change.Set[keyPromoted] = promotedOffsets(&d) + copied
 	_, err = m.admin.AlterTopic(ctx, topic, change)
 	return err
 }

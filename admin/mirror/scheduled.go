@@ -35,7 +35,8 @@ var (
 // scheduledCopy is the progress of a topic's scheduled messages. The source forgets a cancellation within
 // seconds, so the mirror finds the canceled messages by comparing the two clusters' lists.
 type scheduledCopy struct {
-	cleared bool // see clearScheduled
+	cleared     bool // see clearScheduled
+	replaceable bool // see protectOwn
 
 	end int64 // the destination has the messages below this offset
 
@@ -68,6 +69,9 @@ func (r *stateReader) copyScheduled(ctx context.Context, topics []*topic) error 
 		at, found := locations[t.name]
 		if !found {
 			return scheduledError(t, r.clearScheduled(ctx, t))
+		}
+		if err := r.protectOwn(ctx, t, at); err != nil {
+			return scheduledError(t, err)
 		}
 		s := scheduleTopic{&t.scheduled, r.atSource(at), r.scheduleTopicOf(t), at.id, r.mode == modePromote, r.options.Users}
 		changes, err := s.update(ctx)

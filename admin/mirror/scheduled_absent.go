@@ -9,22 +9,28 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A source creates its schedule topic on first use. Until then, it has no scheduled messages, and that must replace
-// those that the destination has from before a demotion. The import then names the source's topic instead of its
-// schedule topic. The broker rejects it after a promotion, or if it has copied from a schedule topic before.
+// A source creates its schedule topic on first use. Until then, it has had none of the destination's scheduled messages.
+// To discard those, the import names the source's topic instead of its schedule topic. The broker rejects it after a
+// promotion, or if it has copied from a schedule topic before.
 
-// clearScheduled removes the destination's own scheduled messages if the source has no schedule topic. If there are
-// only cron schedules, it does so only in a failback. Otherwise they were prepared for an unused topic's promotion.
+// clearScheduled reports or discards the destination's own scheduled messages if the source has no schedule topic. If
+// there are only cron schedules, it does so only in a failback. Otherwise they were prepared for an unused topic's promotion.
 func (m *Mirror) clearScheduled(ctx context.Context, t *topic) error {
 	if t.scheduled.cleared {
 		return nil
 	}
 	stored, err := m.scheduledAtDestination(ctx, t)
-	if err == nil && (stored.EndOffset > 0 || m.roleOf(t.name).returning && len(stored.Schedules) > 0) {
+	if err == nil {
+		if stored.EndOffset == 0 && !m.roleOf(t.name).returning {
+			stored.Schedules = nil
+		}
+		err = m.checkOwn(ctx, t, stored, new(proto.ExportScheduledResponse))
+	}
+	if err == nil && m.options.DiscardScheduled && (stored.EndOffset > 0 || len(stored.Schedules) > 0) {
 		err = m.importNothing(ctx, t)
 	}
 	if lasting(err) && !denied(err) { // it must not hold back the groups' offsets
-		m.warn("keeping delayed messages or cron schedules that the source may lack; cancel them if they must not run here",
+		m.warn("keeping delayed messages or cron schedules that the source may lack; they run here after a promotion",
 			err, "topic", t.name)
 		err = nil
 	}

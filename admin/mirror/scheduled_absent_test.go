@@ -2,10 +2,12 @@ package mirror
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/system/process/processtest"
 )
 
 // failOverWithUncopiedSchedules returns a demoted site whose delayed message and cron schedule were never copied,
@@ -25,10 +27,86 @@ func failOverWithUncopiedSchedules(t *testing.T) (home, away *fixture) {
 	return home, away
 }
 
-func TestAFailbackReplacesScheduledMessages(t *testing.T) {
+// wantKept runs a mirror until it has stored a problem, and checks that the fixture still has its scheduled messages.
+func (s *fixture) wantKept(source *fixture, want []string) {
+	s.t.Helper()
+	m := runMirror(source, s, Options{})
+	processtest.Eventually(s.t, func() bool {
+		return strings.Contains(s.setting("jobs", keyProblem), "--discard-scheduled") || !slices.Equal(s.pending(), want)
+	})
+	m.awaitRounds(3)
+	m.stop()
+	if got := s.pending(); len(want) == 0 || !slices.Equal(got, want) {
+		s.t.Fatalf("the site has the scheduled messages %v, want %v", got, want)
+	}
+}
+
+func TestAFailbackDeletesOnlyScheduledMessagesThatWereCopied(t *testing.T) {
+	cases := map[string]func(home *fixture){
+		"all were copied":      nil,
+		"a message was missed": func(home *fixture) { home.send(delayed("late", time.Hour)) },
+		"a cron was missed":    func(home *fixture) { home.setCron("late") },
+	}
+	for name, addUncopied := range cases {
+		t.Run(name, func(t *testing.T) {
+			home, away := startFixture(t), startFixture(t)
+			home.create("jobs", 1)
+			home.produce("jobs", 0, "copied")
+			home.send(delayed("canceled", time.Hour))
+			home.setCron("deleted")
+			m := runMirror(home, away, Options{})
+			m.awaitCheckpoint()
+			m.stop()
+			if addUncopied != nil {
+				addUncopied(home)
+			}
+			away.force()
+			must(t, away.admin.CancelByKey(away.ctx, "jobs", []byte("canceled")))
+			away.deleteCron("deleted")
+			away.send(delayed("new 1", time.Hour), delayed("new 2", time.Hour), delayed("new 3", time.Hour))
+			_, err := home.tryDemote(Options{}, DemoteOptions{})
+			must(t, err)
+			if addUncopied != nil {
+				home.wantKept(away, home.pending())
+				return
+			}
+			runMirror(away, home, Options{}).awaitCheckpoint()
+			if got, want := home.pending(), away.pending(); !slices.Equal(got, want) {
+				t.Errorf("got the scheduled messages %v, want %v", got, want)
+			}
+		})
+	}
+}
+
+func TestKeptScheduledMessagesRunAfterAFailback(t *testing.T) {
+	home, away := failOverWithUncopiedSchedules(t)
+	own := home.pending()
+	home.wantKept(away, own)
+	away.switchTo(home)
+	if got := home.pending(); !slices.Equal(got, own) {
+		t.Errorf("got the scheduled messages %v, want %v", got, own)
+	}
+}
+
+func TestARestartedMirrorRemovesACopiedCronScheduleThatTheSourceHasDeleted(t *testing.T) {
+	home, away := startFixture(t), startFixture(t)
+	home.create("jobs", 1)
+	home.setCron("deleted")
+	m := runMirror(home, away, Options{})
+	m.awaitCheckpoint()
+	m.stop()
+	home.deleteCron("deleted")
+	runMirror(home, away, Options{}).awaitCheckpoint()
+	if got := away.pending(); len(got) > 0 {
+		t.Errorf("got the schedules %v, want none", got)
+	}
+}
+
+func TestAFailbackKeepsUncopiedScheduledMessagesUntilTheyAreDiscarded(t *testing.T) {
 	for _, first := range []string{"never", "before the mirror", "after the mirror"} {
 		t.Run("the source schedules "+first, func(t *testing.T) {
 			home, away := failOverWithUncopiedSchedules(t)
+			own := home.pending()
 			var want []string
 			scheduleIf := func(when string) {
 				if first == when {
@@ -44,7 +122,8 @@ func TestAFailbackReplacesScheduledMessages(t *testing.T) {
 				}
 			}
 			scheduleIf("before the mirror")
-			m := runMirror(away, home, Options{})
+			home.wantKept(away, own)
+			m := runMirror(away, home, Options{DiscardScheduled: true})
 			m.awaitCheckpoint()
 			expect("as the standby")
 			scheduleIf("after the mirror")
@@ -84,7 +163,7 @@ func TestAMigrationKeepsTheCronSchedulesOfAnUnusedTopic(t *testing.T) {
 	}
 }
 
-func TestAFailbackRemovesACronScheduleWithoutDelayedMessages(t *testing.T) {
+func TestAFailbackKeepsACronScheduleWithoutDelayedMessages(t *testing.T) {
 	home, away := startFixture(t), startFixture(t)
 	home.create("jobs", 1)
 	home.produce("jobs", 0, "copied")
@@ -102,7 +181,13 @@ func TestAFailbackRemovesACronScheduleWithoutDelayedMessages(t *testing.T) {
 	must(t, err)
 	wantDifferences(t, slices.DeleteFunc(found, func(d Difference) bool { return d.Kind != "topic" }),
 		"critical topic [jobs: uncopied] Only the destination has the cron")
-	runMirror(away, home, Options{}).awaitCheckpoint()
+	own := home.pending()
+	home.wantKept(away, own)
+	away.send(delayed("canceled", time.Hour)) // the source gets a schedule topic
+	must(t, away.admin.CancelByKey(away.ctx, "jobs", []byte("canceled")))
+	home.alter("jobs", pulsemq.TopicChange{Unset: []string{keyProblem}})
+	home.wantKept(away, own)
+	runMirror(away, home, Options{DiscardScheduled: true}).awaitCheckpoint()
 	if got := home.pending(); len(got) > 0 {
 		t.Errorf("got the schedules %v, want none", got)
 	}

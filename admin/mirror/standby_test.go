@@ -536,7 +536,7 @@ func TestStandbyDoesNotLogTheTrimsThatItCopies(t *testing.T) {
 func TestMirrorCopiesMessagesWhileItReadsTheQueues(t *testing.T) {
 	destination, source := failOverWithUncopiedSchedules(t)
 	source.produce("jobs", 0, "new")
-	m := newMirror(source, destination, Options{})
+	m := newMirror(source, destination, Options{DiscardScheduled: true})
 	m.mode = modeRun
 	// The round logs the removal of the delayed message while it reads the queues.
 	logged := false

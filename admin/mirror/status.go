@@ -113,7 +113,7 @@ func (t *topic) status() TopicStatus {
 	}
 	s.Problem = cmp.Or(s.Problem, errorText(cmp.Or(t.exposed, t.skipped, t.gap, t.lateWrites, t.failure)))
 	if s.State == StateMirroring {
-		s.Problem = cmp.Or(s.Problem, errorText(t.heldUp))
+		s.Problem = cmp.Or(s.Problem, errorText(t.ownScheduled), errorText(t.heldUp))
 	}
 	return s
 }

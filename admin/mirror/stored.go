@@ -55,7 +55,8 @@ func storedIn(d *pulsemq.TopicDescription) stored {
 		caughtUp: parseTime(setting(d, keyCaughtUp).Value), selection: setting(d, keySelection).Value,
 		agesPending: strings.HasPrefix(setting(d, keyAges).Value, core.SourceAgesPending),
 		hasAges:     setting(d, keyAges).Value != core.SourceAgesPending, ageStep: ageStep(d),
-		sourceID: setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
+		sourceID: setting(d, keySource).Value}
+	s.promoted, _ = splitPromoted(setting(d, keyPromoted).Value)
 	if stateOf(d) != StateMirroring || isDemoted(d) { // only a copy can diverge, but a mirror may have missed the promotion
 		s.divergence = ""
 	}

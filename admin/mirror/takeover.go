@@ -130,7 +130,8 @@ func (m *Mirror) checkTakeover(ctx context.Context, s sourceTopic, d *pulsemq.To
 	case source[keyPromoted] == "":
 		err = m.checkLastMessages(ctx, s, d)
 	default:
-		err = checkPromotedOffsets(d, source[keyPromoted])
+		ends, _ := splitPromoted(source[keyPromoted])
+		err = checkPromotedOffsets(d, ends)
 	}
 	if err != nil {
 		return err

@@ -42,6 +42,7 @@ type topic struct {
 	failure       error  // why the last check failed
 	exposed       error  // it lacks a deny that it inherits at the source
 	heldUp        error  // a stopped topic keeps the offsets of all groups from becoming safe
+	ownScheduled  error  // see checkOwn
 	unstored      string // a divergence that the destination doesn't have yet
 	problemRounds int    // consecutive rounds with a problem
 

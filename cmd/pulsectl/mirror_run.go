@@ -76,6 +76,8 @@ growing, or if source_timestamp_seconds or group_offsets_timestamp_seconds is mi
 	flags := cmd.Flags()
 	flags.BoolVar(&f.options.KeepHistory, "keep-history", false,
 		"keep the messages that the source deletes, and never shorten the topics' retention")
+	flags.BoolVar(&f.options.DiscardScheduled, "discard-scheduled", false,
+		"delete this cluster's own delayed messages and cron schedules in the topics, even if they were never copied to the source")
 	flags.StringVar(&metrics, "metrics", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics")
 	return cmd
 }

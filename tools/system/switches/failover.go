@@ -113,6 +113,7 @@ func (w *world) bringBack() {
 	for _, g := range w.groups {
 		w.startWaiting(g, s)
 	}
+	w.discardUncopiedScheduled()
 	w.ensureMirror()
 }
 

@@ -58,9 +58,14 @@ func (w *world) ensureMirror() {
 	if slices.ContainsFunc(w.mirrors, func(m *mirror) bool { return !m.old && m.isRunning() }) {
 		return
 	}
+	w.startMirror("")
+}
+
+// startMirror starts a mirror into the standby with additional flags.
+func (w *world) startMirror(flags string) {
 	m := &mirror{destination: w.standby, exited: make(chan struct{}), metrics: must(process.FreeAddress()),
 		log: filepath.Join(w.dir, fmt.Sprintf("mirror-%d-into-%s.log", len(w.mirrors)+1, w.standby.name))}
-	line := "mirror run --metrics " + m.metrics + mirrorPace + exceptCaches + w.active.from()
+	line := "mirror run --metrics " + m.metrics + flags + mirrorPace + exceptCaches + w.active.from()
 	w.note("at %s: pulsectl %s", w.standby.name, line)
 	log := must(os.Create(m.log))
 	defer log.Close()
