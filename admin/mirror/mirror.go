@@ -108,11 +108,14 @@ func New(source *Source, admin *pulsemq.Admin, o Options) *Mirror {
 		standby: standby{deadLetterTopics: map[string]bool{}}}
 }
 
-// Run mirrors until ctx is done. It waits for a source that is down, and fails only if the source doesn't fit the
+// Run mirrors until ctx is done. It waits for a source that is down, and fails only if a cluster doesn't fit the
 // configuration at startup. Other problems are logged and retried, and Status reports them.
 func (m *Mirror) Run(ctx context.Context) error {
 	m.mode = modeRun
 	topics, err := m.awaitSource(ctx)
+	if err == nil {
+		err = m.checkRunningGroups(ctx, topics)
+	}
 	if err != nil && ctx.Err() == nil {
 		return err
 	}

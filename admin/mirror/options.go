@@ -28,6 +28,8 @@ type Options struct {
 	KeepHistory bool
 	// DiscardScheduled deletes the destination's own delayed messages and cron schedules, even if the source never had them.
 	DiscardScheduled bool
+	// HoldGroups lets Run stop the groups that are reading a mirror topic without a selection of held groups.
+	HoldGroups bool
 	// Users makes the destination's users, passwords, roles, permissions and quotas match a PulseMQ source's.
 	Users bool
 	// UsersUndecided makes Run fail if it could copy users, because the operator has not said whether it should.

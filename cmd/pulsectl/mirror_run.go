@@ -63,6 +63,7 @@ growing, or if source_timestamp_seconds or group_offsets_timestamp_seconds is mi
   pulsectl mirror run --from kafkas://kafka-1:9093 --from-user mirror --from-secret-file password.txt`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			f.options.HoldGroups = cmd.Flags().Changed("hold-groups")
 			return s.withMirror(cmd.Context(), &f, true, func(m *mirror.Mirror) error {
 				return s.runMirror(cmd.Context(), m, metrics, f.options.Interval)
 			})
@@ -74,6 +75,8 @@ growing, or if source_timestamp_seconds or group_offsets_timestamp_seconds is mi
 	f.registerUsers(cmd)
 	f.registerNewTopics(cmd)
 	flags := cmd.Flags()
+	hold := flags.Lookup("hold-groups")
+	hold.Hidden, hold.Usage = false, "stop the groups that are already reading the mirrored topics here, instead of refusing to start"
 	flags.BoolVar(&f.options.KeepHistory, "keep-history", false,
 		"keep the messages that the source deletes, and never shorten the topics' retention")
 	flags.BoolVar(&f.options.DiscardScheduled, "discard-scheduled", false,
