@@ -133,13 +133,17 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 	defer m.goroutines.Wait()
 	copying, stop := context.WithCancel(ctx)
 	defer stop()
-	p, c, err := m.awaitCutover(copying, o)
+	watch := &quietWatch{period: o.Quiet}
+	p, c, err := m.awaitCutover(copying, o, watch)
 	if err != nil || len(p.Topics) == 0 {
 		return p, err
 	}
 	stop()
 	if err := m.startGroups(ctx, p.Topics, m.stoppedAtSource(c), o.Wait); err != nil {
 		return nil, fmt.Errorf("cannot prepare the groups that lack an offset: %w; nothing was promoted, so run the command again", err)
+	}
+	if err := m.confirmCutover(ctx, o, watch, p); err != nil {
+		return nil, err
 	}
 	if err := p.execute(ctx, m); err != nil {
 		return p, err
@@ -151,7 +155,7 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 	}
 	for key, mark := range marks {
 		copied := c.watermarks[key]
-		if mark > copied { // a running mirror may have copied more during the wait for consumers
+		if mark > copied { // a running mirror may have copied more since the last check
 			d, err := within(ctx, m, func(ctx context.Context) (pulsemq.TopicDescription, error) {
 				return m.admin.DescribeTopic(ctx, key.topic)
 			})
@@ -171,8 +175,7 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 }
 
 // awaitCutover copies until there are no obstacles and the groups' offsets are written.
-func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions) (*Promotion, *checkpoint, error) {
-	watch := &quietWatch{period: o.Quiet}
+func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions, watch *quietWatch) (*Promotion, *checkpoint, error) {
 	for deadline := time.Now().Add(o.Wait); ; core.Sleep(ctx, m.options.Interval) {
 		m.assign(ctx)
 		c, obstacles, failure := m.findObstacles(ctx, o, watch, false)
@@ -215,6 +218,25 @@ func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions) (*Promotion
 			return nil, nil, fmt.Errorf("gave up after %v (--wait), and nothing was promoted: %s", o.Wait, obstacles[0].Text)
 		}
 	}
+}
+
+// confirmCutover fails if the source has changed since awaitCutover, and then holds the released groups again.
+func (m *Mirror) confirmCutover(ctx context.Context, o PromoteOptions, watch *quietWatch, p *Promotion) error {
+	_, obstacles, err := m.findObstacles(ctx, o, watch, true)
+	// The partitions have stopped copying, so they may look unchecked. A new message is also a ReasonWrites.
+	obstacles = slices.DeleteFunc(obstacles, func(o Obstacle) bool { return o.Reason == ReasonLag })
+	if err == nil && len(obstacles) == 0 {
+		return nil
+	}
+	if err == nil {
+		err = errors.New(obstacles[0].Text)
+	}
+	var topics []string
+	for _, t := range p.Topics {
+		topics = append(topics, t.Topic)
+	}
+	return errors.Join(fmt.Errorf("the last check of the source failed: %w; nothing was promoted, so run the command again", err),
+		m.holdAgain(ctx, topics))
 }
 
 // Force makes the selected mirrors ordinary topics as they are, or only lists them unless execute is
