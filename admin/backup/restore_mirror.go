@@ -8,6 +8,7 @@ import (
 	"errors"
 	"maps"
 
+	"github.com/pulsemq/pulsemq/admin/restoring"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -31,9 +32,6 @@ const (
 	stageUnrelated
 )
 
-// unfinishedText raises an alert for as long as a topic is incomplete.
-const unfinishedText = "pulsectl restore has not finished this topic; if it has stopped, run it again"
-
 // fingerprint identifies a copy of a topic. It changes with each backup run, and is the ID of no real topic, so
 // pulsectl mirror leaves the restored topic alone.
 func (t *Topic) fingerprint() string {
@@ -50,7 +48,7 @@ func (t *Topic) stageSettings(s stage) map[string]string {
 		settings[proto.TopicConfigMirrorHeldSelection] = core.FormatHeldSelection(nil, nil)
 	}
 	if s <= stageScheduling {
-		settings[proto.TopicConfigMirrorProblem] = unfinishedText
+		settings[proto.TopicConfigMirrorProblem] = restoring.Problem
 	}
 	if s <= stageRestored {
 		settings[proto.TopicConfigMirrorSourceID] = t.fingerprint()

@@ -54,6 +54,8 @@ func (m *Mirror) Demote(ctx context.Context, o DemoteOptions) (*Demotion, error)
 	for _, d := range all {
 		switch {
 		case !m.options.Topics.Has(d.Name) || m.options.Topics.isInternal(d.Name):
+		case isRestoring(d):
+			return nil, fmt.Errorf("topic %s: %w, or leave the topic out with --exclude-topic. Nothing was changed", core.Quote(d.Name), errRestoring)
 		case stateOf(d) == StateMirroring && !isDemoted(d) && !o.Discard:
 			result.Mirrors = append(result.Mirrors, d.Name)
 		default:

@@ -191,7 +191,7 @@ func (m *Mirror) addOrphans(ctx context.Context) error {
 		defer cancel()
 		d, err := m.admin.DescribeTopic(ctx, t.Name)
 		switch {
-		case errors.Is(err, pulsemq.ErrUnknownTopic):
+		case errors.Is(err, pulsemq.ErrUnknownTopic), err == nil && isRestoring(&d):
 			return nil
 		case err == nil && stateOf(&d) == StateMirroring:
 			m.replace(&topic{name: t.Name, state: StateStopped, problem: errDeleted, checked: checked{stored: storedIn(&d)}})

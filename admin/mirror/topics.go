@@ -243,6 +243,10 @@ func (m *Mirror) listGroupsBefore(name string) {
 
 // updateDescribed notes in t the state of a topic that the destination has, and updates it if it is a mirror.
 func (m *Mirror) updateDescribed(ctx context.Context, t *topic, s sourceTopic, d *pulsemq.TopicDescription) error {
+	if isRestoring(d) {
+		t.state, t.problem = StateSkipped, errRestoring
+		return nil
+	}
 	if t.id, t.stored = d.ID, storedIn(d); stateOf(d) == StateSkipped || isDemoted(d) {
 		if isMirror, err := m.checkExisting(ctx, t, s, d); !isMirror {
 			return err
