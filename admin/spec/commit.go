@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,8 +30,17 @@ func (t Target) submit(ctx context.Context, c pulsemq.Changes) (pulsemq.ChangesR
 	return within(ctx, t, func(ctx context.Context) (pulsemq.ChangesResult, error) { return t.Admin.ApplyChanges(ctx, c) })
 }
 
+// all returns pointers to the plan's changes.
+func (p *Plan) all() []*Change {
+	all := make([]*Change, len(p.Changes))
+	for i := range p.Changes {
+		all[i] = &p.Changes[i]
+	}
+	return all
+}
+
 // itemsOf returns the items of changes. If acceptLosses is set, each accepts the harm that its Loss has reported.
-func itemsOf(changes []Change, acceptLosses bool) []pulsemq.ChangeItem {
+func itemsOf(changes []*Change, acceptLosses bool) []pulsemq.ChangeItem {
 	items := make([]pulsemq.ChangeItem, len(changes))
 	for i, c := range changes {
 		items[i] = c.item
@@ -41,40 +49,33 @@ func itemsOf(changes []Change, acceptLosses bool) []pulsemq.ChangeItem {
 	return items
 }
 
-func isTooLarge(err error) bool {
-	rejection, ok := errors.AsType[*proto.Error](err)
-	return ok && rejection.Code == proto.CodeInvalidRequest && rejection.Limit > 0
-}
-
 // Validate has the broker judge a plan, and adds its problems, denials and losses to the plan. It changes nothing.
 func (t Target) Validate(ctx context.Context, p *Plan) error {
-	err := t.validate(ctx, p, p.Changes)
+	err := t.validate(ctx, p, p.all())
+	if isTooLarge(err) {
+		p.TooLarge = true
+		err = t.validateInParts(ctx, p)
+	}
 	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return c.Unresolved })
 	return err
 }
 
-// validate splits changes that are too large. A part can depend on the others, so only its denials and losses count.
-func (t Target) validate(ctx context.Context, p *Plan, changes []Change) error {
-	result, err := t.submit(ctx, pulsemq.Changes{Items: itemsOf(changes, false), MetadataEpoch: p.Epoch, ValidateOnly: true})
-	switch half := len(changes) / 2; {
-	case isTooLarge(err) && half > 0:
-		p.TooLarge = cmp.Or(p.TooLarge, err)
-		if err := t.validate(ctx, p, changes[:half]); err != nil {
-			return err
-		}
-		return t.validate(ctx, p, changes[half:])
-	case errors.Is(err, pulsemq.ErrStaleEpoch):
+// validate has the broker judge some or all of a plan's changes in one request.
+func (t Target) validate(ctx context.Context, p *Plan, part []*Change) error {
+	result, err := t.submit(ctx, pulsemq.Changes{Items: itemsOf(part, false), MetadataEpoch: p.Epoch, ValidateOnly: true})
+	if errors.Is(err, pulsemq.ErrStaleEpoch) {
 		return ErrStale
-	case err != nil:
+	} else if err != nil {
 		return fmt.Errorf("validate the changes: %w", err)
 	}
+	incomplete := p.lacksDeadLetterTopic(part)
 	for _, problem := range result.Problems {
-		if code := problem.Error.Code; p.TooLarge != nil && code != proto.CodeNotAllowed && code != proto.CodeUnconfirmedDataLoss {
-			continue
-		}
 		c := new(Change) // stands for the result as a whole
-		if i := int(problem.Item); i >= 0 && i < len(changes) {
-			c = &changes[i]
+		if i := int(problem.Item); i >= 0 && i < len(part) {
+			c = part[i]
+		}
+		if incomplete && mayFollowFromMissingTopic(c, problem.Error.Code) {
+			continue
 		}
 		if err := p.addVerdict(c, &problem.Error); err != nil {
 			return err
@@ -113,56 +114,32 @@ func (p *Plan) addVerdict(c *Change, problem *proto.Error) error {
 // Commit makes all of a plan's atomic changes or none, and accepts their Loss. It reports whether the plan was the only
 // change of the metadata since its epoch.
 func (t Target) Commit(ctx context.Context, p *Plan) (undisturbed bool, err error) {
-	result, err := t.submit(ctx, pulsemq.Changes{Items: itemsOf(p.Changes, true), MetadataEpoch: p.Epoch})
-	switch {
-	case len(result.Problems) > 0, errors.Is(err, pulsemq.ErrStaleEpoch), errors.Is(err, pulsemq.ErrTopicExists):
-		return false, fmt.Errorf("%w (%v)", ErrStale, err) // the plan was valid a moment ago
-	case errors.Is(err, pulsemq.ErrUnknownCommand):
-		return false, ErrOldBroker
-	case errors.Is(err, pulsemq.ErrInvalidRequest):
-		return false, err
-	case err != nil:
-		return false, fmt.Errorf("%w; the changes take effect together or not at all, so run diff to see which", err)
-	}
+	epoch, err := t.commit(ctx, p.all(), p.Epoch)
 	expected := p.Epoch
 	if len(p.Atomic()) > 0 {
 		expected++
 	}
-	return result.MetadataEpoch == expected, nil
+	return err == nil && epoch == expected, err
+}
+
+// commit makes validated changes in one request, and returns the new epoch.
+func (t Target) commit(ctx context.Context, changes []*Change, epoch uint64) (uint64, error) {
+	result, err := t.submit(ctx, pulsemq.Changes{Items: itemsOf(changes, true), MetadataEpoch: epoch})
+	switch {
+	case len(result.Problems) > 0, errors.Is(err, pulsemq.ErrStaleEpoch), errors.Is(err, pulsemq.ErrTopicExists):
+		return 0, fmt.Errorf("%w (%v)", ErrStale, err) // the next plan's validation reports any problem with its line
+	case errors.Is(err, pulsemq.ErrUnknownCommand):
+		return 0, ErrOldBroker
+	case errors.Is(err, pulsemq.ErrInvalidRequest):
+		return 0, err
+	case err != nil:
+		return 0, fmt.Errorf("%w; the changes take effect together or not at all, so run diff to see which", err)
+	}
+	return result.MetadataEpoch, nil
 }
 
 // Run carries out one of a committed plan's LaterSteps. Repeating it is harmless.
 func (t Target) Run(ctx context.Context, step *Change) error {
 	_, err := within(ctx, t, func(ctx context.Context) (any, error) { return nil, step.run(ctx, t.Admin) })
 	return err
-}
-
-// CreateTopicsFirst creates the new topics of a plan that is TooLarge, in several steps, and calls created after each.
-// A new plan then has only the remaining changes. It creates nothing if those are too large as well.
-func (t Target) CreateTopicsFirst(ctx context.Context, p *Plan, created func([]Change) error) error {
-	creates := func(c Change) bool { return c.item.Op == proto.ChangeOpCreateTopic }
-	creations := slices.DeleteFunc(slices.Clone(p.Changes), func(c Change) bool { return !creates(c) })
-	if len(creations) == 0 {
-		return p.TooLarge
-	}
-	remainder := itemsOf(slices.DeleteFunc(slices.Clone(p.Changes), creates), true)
-	if _, err := t.submit(ctx, pulsemq.Changes{Items: remainder, ValidateOnly: true}); err != nil {
-		return fmt.Errorf("validate the changes other than the new topics: %w", err)
-	}
-	return t.createTopics(ctx, creations, created)
-}
-
-func (t Target) createTopics(ctx context.Context, creations []Change, created func([]Change) error) error {
-	_, err := t.submit(ctx, pulsemq.Changes{Items: itemsOf(creations, true)})
-	switch half := len(creations) / 2; {
-	case err == nil:
-		return created(creations)
-	case !isTooLarge(err) || half == 0:
-		return fmt.Errorf("create the new topics: %w", err)
-	default:
-		if err := t.createTopics(ctx, creations[:half], created); err != nil {
-			return err
-		}
-		return t.createTopics(ctx, creations[half:], created)
-	}
 }

@@ -67,13 +67,13 @@ func (c *Change) Path() []string { return c.at }
 type Plan struct {
 	// Epoch is the metadata epoch from before the cluster was read. With 0, the plan is never stale.
 	Epoch uint64
-	// TooLarge is set if the changes don't fit in one request, so the broker has checked only permissions and losses.
-	TooLarge error
+	// TooLarge is set if the changes don't fit in one request, so the new topics must be created first.
+	TooLarge bool
 
 	Changes    []Change  // first the Atomic ones, and then the LaterSteps
 	Unresolved []Change  // if there are any, the cluster may still differ after the changes
 	Problems   []Problem // mistakes in the wanted state; if there are any, the changes must not be applied
-	Denials    []Problem // the permissions that the caller lacks; if there are any, the changes must not be applied
+	Denials    []Problem // missing permissions and exceeded limits; if there are any, the changes must not be applied
 	Warnings   []Problem // effects that the file's author may not expect
 	Notes      []string  // the parts of the wanted state that are left to a mirror
 }

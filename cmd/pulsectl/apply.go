@@ -95,8 +95,8 @@ func (s *session) warnOfRefusals(p *filePlan) {
 	s.warn(p.file, p.Denials)
 	if p.unjudged != nil && len(p.Changes) > 0 {
 		s.warn(p.file, []spec.Problem{{Text: "the changes were not checked for errors, permissions or data loss: " + p.unjudged.Error()}})
-	} else if p.TooLarge != nil {
-		s.warn(p.file, []spec.Problem{{Text: "the changes were checked only for permissions and data loss: " + p.TooLarge.Error()}})
+	} else if p.TooLarge && len(p.Denials) == 0 {
+		s.warn(p.file, []spec.Problem{{Text: "the changes are too large for one atomic step, so apply will create the new topics first"}})
 	}
 }
 
@@ -114,7 +114,7 @@ func (s *session) apply(ctx context.Context, p *filePlan) error {
 	if err := s.reportProblems(p.file, refusals); err != nil {
 		return err
 	}
-	if p.TooLarge != nil {
+	if p.TooLarge {
 		return s.createTopicsFirst(ctx, p)
 	}
 	undisturbed, err := p.target.Commit(ctx, p.Plan)

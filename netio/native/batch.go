@@ -17,7 +17,7 @@ func (s *session) applyChanges(id uint64, m *proto.ApplyChangesRequest) *proto.E
 		return e
 	}
 	b := &mail.Batch{MetadataEpoch: m.MetadataEpoch, ValidateOnly: m.ValidateOnly, TimeoutMs: m.TimeoutMs}
-	if b.MetadataEpoch == 0 {
+	if b.MetadataEpoch == 0 && !m.ValidateOnly { // the permissions that are checked here must still apply at the commit
 		b.MetadataEpoch = epoch
 	}
 	if m.ValidateOnly {

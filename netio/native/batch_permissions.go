@@ -9,10 +9,6 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// reviewedItemsMax limits the requests that are validated for a caller who may not make them, because planning
-// occupies the metadata's shard.
-const reviewedItemsMax = 1_000
-
 // fillBatch authorizes the items of APPLY_CHANGES. It adds a problem for each that is not allowed, and still adds the
 // item if the caller may see its subject. A reviewer therefore learns what else is wrong with the changes.
 func (s *session) fillBatch(b *mail.Batch, items []proto.ChangeItem) {
@@ -30,12 +26,11 @@ func (s *session) fillBatch(b *mail.Batch, items []proto.ChangeItem) {
 			b.Items = append(b.Items, mail.BatchItem{Index: i, Request: request})
 		}
 	}
-	reviewable := len(items) <= reviewedItemsMax
-	b.CountOnly = len(b.Problems) > 0 && !(reviewable && s.conn.Permissions().SeesEverything())
+	b.CountOnly = len(b.Problems) > 0 && !s.conn.Permissions().SeesEverything()
 	policy := s.reactor.Policy()
 	if len(changes) > 0 {
 		e := s.allowCommand(proto.CommandAlterAccess)
-		if addProblem(b, b.AccessIndexes[0], e); e == nil || reviewable && s.conn.Permissions().MayReview() {
+		if addProblem(b, b.AccessIndexes[0], e); e == nil || s.conn.Permissions().MayReview() {
 			a := s.newAlteration(changes)
 			a.InBatch = true
 			b.Access = a

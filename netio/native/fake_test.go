@@ -375,6 +375,8 @@ func (f *fakeShard) serve(reactor uint8, q *mail.Request) {
 			}
 		case *mail.MetadataEpoch:
 			a.Body = &mail.MetadataEpoch{Epoch: f.confirm()}
+		case *mail.Batch:
+			a.Body = &proto.ApplyChangesResponse{}
 		case *proto.DeleteTopicRequest:
 			a.Body = &proto.DeleteTopicResponse{}
 		case *proto.AlterTopicRequest:

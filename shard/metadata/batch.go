@@ -3,7 +3,6 @@ package metadata
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -12,25 +11,19 @@ import (
 )
 
 // APPLY_CHANGES is served in two steps. The partitions first count the harm of each risky item, and check each new
-// filter. In one turn, the items are then planned on a copy of the state, and their commands are proposed as one
-// cluster.Batch. The batch's basis ensures that no other request has changed its topics and groups meanwhile.
+// filter (batch_checks.go). In one turn, the items are then planned on a copy of the state, and their commands are proposed
+// as one cluster.Batch. The batch's basis ensures that no other request has changed its topics and groups meanwhile.
 
 // problemTextBytesMax limits the error texts in one response.
 const problemTextBytesMax = 1 << 20
 
-// lateCountTime is the time for each further count once an unavailable partition has used up the deadline.
-const lateCountTime = time.Second
-
 // batch is an APPLY_CHANGES request that is being judged.
 type batch struct {
-	service  *Service
-	request  mail.Request
-	body     *mail.Batch
-	quota    *mail.Quota
-	deadline int64 // for all counts
+	service *Service
+	request mail.Request
+	body    *mail.Batch
+	quota   *mail.Quota
 
-	uncounted []mail.BatchItem
-	unchecked []mail.BatchItem // their filters
 	problems  []proto.ChangeProblem
 	textBytes int // of the problems
 }
@@ -39,10 +32,7 @@ func (s *Service) startBatch(r *mail.Request, body *mail.Batch) *proto.Error {
 	if err := s.checkBatchLimits(body.Items); err != nil {
 		return err
 	}
-	b := &batch{service: s, request: *r, body: body, deadline: s.countDeadline(body.TimeoutMs), uncounted: body.Items}
-	if !body.CountOnly {
-		b.unchecked = body.Items
-	}
+	b := &batch{service: s, request: *r, body: body}
 	if len(body.Problems) == 0 { // a reviewer's quota says nothing about the principal that will make the changes
 		b.quota = s.quota
 	}
@@ -54,7 +44,8 @@ func (s *Service) startBatch(r *mail.Request, body *mail.Batch) *proto.Error {
 	for _, p := range body.Problems {
 		b.addProblem(int(p.Item), &p.Error)
 	}
-	return b.countHarm()
+	b.newChecks().advance()
+	return nil
 }
 
 func (b *batch) addProblem(index int, err *proto.Error) {
@@ -66,70 +57,6 @@ func (b *batch) addProblem(index int, err *proto.Error) {
 		p.Error.Text = ""
 	}
 	b.problems = append(b.problems, p)
-}
-
-// countHarm starts the next count, which calls it again. After the last one, it checks the filters.
-func (b *batch) countHarm() *proto.Error {
-	s := b.service
-	for len(b.uncounted) > 0 {
-		item := b.uncounted[0]
-		b.uncounted = b.uncounted[1:]
-		risky := s.unconfirmedRisks(item.Request)
-		if !risky.hasRisks() {
-			continue
-		}
-		preview := b.body.ValidateOnly || len(b.body.Problems) > 0
-		deadline := max(b.deadline, s.shard.Now+int64(lateCountTime))
-		return s.startCount(&b.request, risky, preview, deadline, func(_ *mail.Request, harm string) *proto.Error {
-			if harm != "" {
-				b.addProblem(item.Index, proto.CodeUnconfirmedDataLoss.Errorf("%s", harm))
-			}
-			return b.countHarm()
-		})
-	}
-	return b.checkFilters()
-}
-
-// checkFilters starts the next check of a filter, which calls it again. After the last one, it decides the request.
-func (b *batch) checkFilters() *proto.Error {
-	s := b.service
-	for len(b.unchecked) > 0 {
-		item := b.unchecked[0]
-		b.unchecked = b.unchecked[1:]
-		alter, isGroup := item.Request.(*proto.AlterQueueRequest)
-		if !isGroup || s.filterToCheck(alter) == "" {
-			continue
-		}
-		if !s.canCheckFilter() {
-			return errOverloaded
-		}
-		s.checkFilter(&b.request, alter.Group, s.filterToCheck(alter), func(err *proto.Error) {
-			if err == nil || err.Code == proto.CodeInvalidConfig {
-				b.addProblem(item.Index, err)
-				err = b.checkFilters()
-			}
-			if err != nil {
-				s.shard.Reject(&b.request, err)
-			}
-		})
-		return nil
-	}
-	return b.decide()
-}
-
-// unconfirmedRisks returns the risks of a request that doesn't allow data loss. An invalid request has none.
-func (s *Service) unconfirmedRisks(request proto.Message) (risky riskyChange) {
-	switch r := request.(type) {
-	case *proto.AlterTopicRequest:
-		if !r.AllowDataLoss {
-			risky, _ = s.riskyTopicChange(r) // planning the change reports the error
-		}
-	case *proto.AlterQueueRequest:
-		if !r.AllowDataLoss {
-			risky = s.riskyGroupChange(r)
-		}
-	}
-	return risky
 }
 
 // decide proposes the batch, or responds with its problems.

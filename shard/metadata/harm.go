@@ -102,33 +102,32 @@ func (s *Service) countHarm(r *mail.Request, c riskyChange, preview bool,
 	if !c.hasRisks() {
 		return respond(&request, "")
 	}
-	return s.startCount(&request, c, preview, s.countDeadline(c.timeoutMs), respond)
-}
-
-// countDeadline gives counting half of a request's time, so that the client sees the refusal and not a timeout.
-func (s *Service) countDeadline(timeoutMs uint32) int64 {
-	timeout := cmp.Or(time.Duration(timeoutMs)*time.Millisecond, s.shard.Options.RequestTimeout)
-	return s.shard.Now + int64(min(timeout/2, harmCountTimeMax))
-}
-
-// startCount is countHarm for a change that has risks. It keeps the request until it responds.
-func (s *Service) startCount(request *mail.Request, c riskyChange, preview bool, deadline int64,
-	respond func(r *mail.Request, harm string) *proto.Error) *proto.Error {
-	if s.runningCounts(preview) >= changesMax {
+	if !s.canCount(preview) {
 		return errOverloaded
 	}
-	count := &harmCount{service: s, change: c, preview: preview, deadline: deadline}
+	count := &harmCount{service: s, change: c, preview: preview, deadline: s.countDeadline(c.timeoutMs)}
 	count.done = func(harm string, err *proto.Error) {
 		if err == nil {
-			err = respond(request, harm)
+			err = respond(&request, harm)
 		}
 		if err != nil {
-			s.shard.Reject(request, err)
+			s.shard.Reject(&request, err)
 		}
 	}
 	count.start()
 	return nil
 }
+
+func (s *Service) requestTimeout(timeoutMs uint32) time.Duration {
+	return cmp.Or(time.Duration(timeoutMs)*time.Millisecond, s.shard.Options.RequestTimeout)
+}
+
+// countDeadline gives counting half of a request's time, so that the client sees the refusal and not a timeout.
+func (s *Service) countDeadline(timeoutMs uint32) int64 {
+	return s.shard.Now + int64(min(s.requestTimeout(timeoutMs)/2, harmCountTimeMax))
+}
+
+func (s *Service) canCount(preview bool) bool { return s.runningCounts(preview) < changesMax }
 
 // runningCounts returns the number of counts for previews, or for changes. Each kind has its own limit, because a
 // preview needs only the see permission.

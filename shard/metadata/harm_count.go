@@ -31,6 +31,8 @@ type harmCount struct {
 	preview  bool // nothing will be changed
 	// done gets a sentence that describes the harm, or "" if there is none. It gets an error if the count was abandoned.
 	done func(harm string, err *proto.Error)
+	// timedOut is set before done is called if the count has reached its deadline.
+	timedOut bool
 
 	fanout  *port.Fanout
 	retry   port.Timer
@@ -170,7 +172,10 @@ func (c *harmCount) ask(queries []mail.Message, subject string, next func(), acc
 		c.finish("", errOverloaded)
 		return
 	}
-	fail := func() { c.finish(describeUncounted(subject+" is unavailable"), nil) }
+	fail := func() {
+		c.timedOut = true
+		c.finish(describeUncounted(subject+" is unavailable"), nil)
+	}
 	c.fanout = shard.NewFanout(func(response *mail.Message) {
 		if accept(response) {
 			return
