@@ -258,7 +258,7 @@ var topicKeys = []TopicKey{
 		"A time up to which the mirror has all of its source's messages. pulsectl mirror sets it, to detect a stale copy and missed tombstones.",
 		func(c *TopicConfig) any { return &c.MirrorState.CaughtUp }},
 	{"mirror.promoted.offsets", "", mirrorTextDomain("list of offsets"),
-		"The partitions' end offsets when the mirror was promoted. pulsectl mirror sets it, to detect later writes to the source.",
+		"The partitions' end offsets when the mirror was promoted, and which scheduled messages it had copied. pulsectl mirror sets it, to detect later writes to the source.",
 		func(c *TopicConfig) any { return &c.MirrorState.PromotedOffsets }},
 	{"mirror.source.ages", "", boundedTextDomain("list of times and offsets", SourceAgesBytesMax),
 		"When the mirror's source stored the copied messages, so that retention.ms counts from then. pulsectl mirror sets it. Without it, retention.ms counts from when they were copied.",

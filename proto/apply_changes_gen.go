@@ -72,7 +72,8 @@ type ApplyChangesRequest struct {
 	Items []ChangeItem
 	// The metadata epoch from before the client read the state. If another request has since changed one of the
 	// topics, groups or principals, or a role of those principals, the request fails with STALE_EPOCH. A change of
-	// only `mirror.*` settings counts only if the request changes one of those too. 0 uses the current epoch.
+	// only `mirror.*` settings counts only if the request changes one of those too. 0 uses the current epoch, or
+	// skips this check with `validate_only`.
 	MetadataEpoch uint64
 	// Return the problems without changing anything.
 	ValidateOnly bool

@@ -16,7 +16,7 @@ type ChangeProblem = proto.ChangeProblem
 type Changes struct {
 	Items []ChangeItem
 	// MetadataEpoch is the epoch from before you read the state on which the items are based. To get it, validate
-	// Changes without items. 0 uses the current epoch.
+	// Changes without items. 0 uses the current epoch, or skips the check in a dry run.
 	MetadataEpoch uint64
 	ValidateOnly  bool
 }

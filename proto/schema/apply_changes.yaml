@@ -35,7 +35,7 @@ request:
   doc: Lists the changes.
   fields:
     - {name: items, type: '[]change_item', doc: 'The changes, in order.'}
-    - {name: metadata_epoch, type: u64, doc: 'The metadata epoch from before the client read the state. If another request has since changed one of the topics, groups or principals, or a role of those principals, the request fails with STALE_EPOCH. A change of only `mirror.*` settings counts only if the request changes one of those too. 0 uses the current epoch.'}
+    - {name: metadata_epoch, type: u64, doc: 'The metadata epoch from before the client read the state. If another request has since changed one of the topics, groups or principals, or a role of those principals, the request fails with STALE_EPOCH. A change of only `mirror.*` settings counts only if the request changes one of those too. 0 uses the current epoch, or skips this check with `validate_only`.'}
     - {name: validate_only, type: bool, doc: 'Return the problems without changing anything.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
 response:

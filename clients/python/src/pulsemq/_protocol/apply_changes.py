@@ -48,7 +48,7 @@ class ApplyChangesRequest(Message):
         request has since changed one of the topics, groups or principals, or a role of
         those principals, the request fails with STALE_EPOCH. A change of only `mirror.*`
         settings counts only if the request changes one of those too. 0 uses the current
-        epoch.
+        epoch, or skips this check with `validate_only`.
     validate_only: Return the problems without changing anything.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     """

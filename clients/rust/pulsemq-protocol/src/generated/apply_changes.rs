@@ -40,7 +40,8 @@ pub struct ApplyChangesRequest {
     /// The metadata epoch from before the client read the state. If another request has since
     /// changed one of the topics, groups or principals, or a role of those principals, the
     /// request fails with STALE_EPOCH. A change of only `mirror.*` settings counts only if the
-    /// request changes one of those too. 0 uses the current epoch.
+    /// request changes one of those too. 0 uses the current epoch, or skips this check with
+    /// `validate_only`.
     pub metadata_epoch: u64,
     /// Return the problems without changing anything.
     pub validate_only: bool,

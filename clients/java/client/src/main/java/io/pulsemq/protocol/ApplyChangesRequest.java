@@ -12,7 +12,8 @@ import java.util.List;
  * @param metadataEpoch The metadata epoch from before the client read the state. If another
  *     request has since changed one of the topics, groups or principals, or a role of those
  *     principals, the request fails with STALE_EPOCH. A change of only `mirror.*` settings
- *     counts only if the request changes one of those too. 0 uses the current epoch.
+ *     counts only if the request changes one of those too. 0 uses the current epoch, or skips
+ *     this check with `validate_only`.
  * @param validateOnly Return the problems without changing anything.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  */
