@@ -18,9 +18,13 @@ process.on("exit", () => {
 // clients/check uses the same directory and flags, so Go links each program only once.
 const programs = `${process.cwd()}/../../bin/clients`;
 const flags = ["-buildvcs=false", "-ldflags=-w", "-o", `${programs}/`];
-execFileSync("go", ["build", ...flags, "./cmd/pulsemq", "./cmd/pulsectl", "./tools/system/traffic"], {
-  cwd: "../..",
-});
+execFileSync(
+  "go",
+  ["build", ...flags, "./cmd/pulsemq", "./cmd/pulsectl", "./tools/system/traffic"],
+  {
+    cwd: "../..",
+  },
+);
 
 export function start(program, ...args) {
   const child = spawn(`${programs}/${program}`, args, { env: { HOME: folder } });
