@@ -288,6 +288,13 @@ func TestRealBrokerQueuePoison(t *testing.T) {
 	if err := p.Close(within(t)); err != nil {
 		t.Fatal(err)
 	}
+	dead := func() pulsemq.QueuePartition {
+		partitions, err := client.Admin().DescribeQueue(within(t), "q")
+		if err != nil || len(partitions) != 1 {
+			t.Fatalf("%v, %v", partitions, err)
+		}
+		return partitions[0]
+	}
 	said := ""
 	for range 4 {
 		member := exec.CommandContext(within(t), os.Args[0])
@@ -301,16 +308,14 @@ func TestRealBrokerQueuePoison(t *testing.T) {
 		if !errors.As(err, &exit) || exit.ExitCode() != 3 {
 			t.Fatalf("the member ended with %v and said %s", err, out)
 		}
+		// Until the broker has taken the job back, the next member would get a later one first.
+		processtest.Eventually(t, func() bool {
+			d := dead()
+			return d.Leased == 0 && d.Delayed == 0
+		})
 	}
 	if want := "a 1\nb 1\npoison 1\npoison 2\npoison 3\nc 1\nd 1\nlast 1\n"; said != want {
 		t.Errorf("the members said\n%swant\n%s", said, want)
-	}
-	dead := func() pulsemq.QueuePartition {
-		partitions, err := client.Admin().DescribeQueue(within(t), "q")
-		if err != nil || len(partitions) != 1 {
-			t.Fatalf("%v, %v", partitions, err)
-		}
-		return partitions[0]
 	}
 	// the broker waits for its last member for a moment
 	processtest.Eventually(t, func() bool { return dead().Dead == 1 })
