@@ -35,7 +35,7 @@ func sumCounters(t *testing.T, c *processtest.Cluster, files, names string) (sum
 // for each copy and its ack. Waking each node's shard for its commit takes two more calls. Linux doesn't count other
 // kinds of system calls, but those that block show up as wakeups.
 func TestSystemCallsAndWakeupsPerMessage(t *testing.T) {
-	const callsMin, callsMax, wakeupsMax = 11, 21, 18
+	const callsMin, callsMax, wakeupsMax = 11, 21, 17
 	const samples, messages = 15, 100
 	c := processtest.StartCluster(t, 3, "broker.shards=1", "broker.reactors=1", "broker.pin-threads=false", "storage.disk=uring")
 	ctx, client := processtest.Context(t), c.Connect()
@@ -63,14 +63,15 @@ func TestSystemCallsAndWakeupsPerMessage(t *testing.T) {
 		calls = append(calls, float64(callsAfter-callsBefore)/messages)
 		wakeups = append(wakeups, float64(wakeupsAfter-wakeupsBefore)/messages)
 	}
-	// The medians leave out the cluster's startup and background work.
 	slices.Sort(calls)
 	slices.Sort(wakeups)
 	t.Logf("reads and writes per message: %v; wakeups: %v", calls, wakeups)
+	// The median leaves out the cluster's startup and background work.
 	if got := calls[samples/2]; got < callsMin || got > callsMax {
 		t.Errorf("a message takes %v reads and writes, want %d to %d", got, callsMin, callsMax)
 	}
-	if got := wakeups[samples/2]; got < 1 || got > wakeupsMax {
+	// Timers add wakeups to a sample for as long as it lasts, so the lowest one is closest to a message's own.
+	if got := wakeups[0]; got < 1 || got > wakeupsMax {
 		t.Errorf("a message takes %v wakeups, want 1 to %d", got, wakeupsMax)
 	}
 }
